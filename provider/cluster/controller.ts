@@ -272,7 +272,7 @@ export async function describeController(
 ): Promise<ControllerDescription> {
     const { helperController, runtimeConfig } = controller;
     const { dataDir, version } = requireControllerStatus(facts);
-    const service = serviceCommandOf(facts);
+    const service = serviceCommandOf(facts, version);
     const readConfigFile = (path: string): Promise<unknown> => {
         if (prefetched !== undefined && path === CONFIG_PATH) return prefetched.defaultPathConfig;
         return readYaml(helperController, path, deadline);
@@ -302,9 +302,13 @@ export async function describeController(
 export type ControllerIdentity = Pick<HelperFacts, "clusterId" | "memberId" | "etcdClusterId">;
 
 /** The binary and arguments of the controller's service. */
-function serviceCommandOf({ units: { controller }, binary }: HostFacts): Pick<HelperFacts, "k0sPath" | "args"> {
-    const [binaryPath = binary?.path ?? "k0s", ...args] = controller?.args ?? [];
-    return { k0sPath: binaryPath, args };
+function serviceCommandOf(facts: HostFacts, runningVersion: string): Pick<HelperFacts, "k0sPath" | "args"> {
+    const [binaryPath = facts.binary?.path ?? "k0s", ...args] = facts.units.controller?.args ?? [];
+    const { pid, version = runningVersion, faults = [] } = facts.nextStart ?? {};
+    const isOtherFile = version !== runningVersion || faults.some(({ kind }) => kind === "binary-missing");
+    // An upgrade is about to end the process.
+    const usesProcess = isOtherFile && pid !== undefined && facts.marker?.operation?.kind !== "upgrade";
+    return { k0sPath: usesProcess ? `/proc/${pid}/exe` : binaryPath, args };
 }
 
 /** Returns k0s's status if k0s responds and is a controller. Otherwise throws the reason. */

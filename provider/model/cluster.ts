@@ -79,7 +79,7 @@ export interface HelperFacts {
     readonly etcdClusterId: bigint;
     readonly k0sVersion: string;
     readonly dataDir: string;
-    /** Path of the binary that the k0s service runs. */
+    /** The binary that k0s runs: the service's file, or `/proc/<pid>/exe` if that file was deleted or has another version. */
     readonly k0sPath: string;
     /** The service's arguments, without the binary. */
     readonly args?: readonly string[];

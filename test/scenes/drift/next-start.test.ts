@@ -48,6 +48,16 @@ const stagedBinaryScenes = Object.entries(RESTARTS).map(([cause, inputs]): Scene
 
 describeScenes("a node that would not come back from a reboot", __filename, [
     ...stagedBinaryScenes,
+    ...Object.entries({ staged: fakeK0sBinary(NEWER), missing: undefined }).map(([state, content]): SceneCase => ({
+        title: `a worker joins with the running version while the controller's binary is ${state}`,
+        start: { cp: "c1", pools: { pool: "w1" } },
+        remainingDrift: /the k0s binary/,
+        async play(scene) {
+            replaceFile(scene.sim.getHost("c1"), K0S_PATH, content);
+            await scene.up({ pools: { pool: "w1 w2" } });
+            assert.equal(scene.sim.getHost("w2").units.daemon?.config.version, K0S_VERSION);
+        },
+    })),
     {
         title: "a binary that a maintenance command stages stops the reboot, and the node returns to service",
         start: START,

@@ -26,7 +26,7 @@ export const FILE = "/opt/lab/file";
 export const GHOST = addressAt(39);
 export const ADD_GHOST = etcdctl(`member add ghost --peer-urls=https://${GHOST}:2380`);
 
-const BINARY = "/usr/local/bin/k0s";
+export const BINARY = "/usr/local/bin/k0s";
 const CONFIG = "/etc/k0s/k0s.yaml";
 const CONTROLLER_UNIT = "/etc/systemd/system/k0scontroller.service";
 const WORKER_UNIT = "/etc/systemd/system/k0sworker.service";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { V1 } from "./default-cluster";
-import { ADD_GHOST, type Change, FILE, FURTHER, GHOST, REPAIRED, REPORTED } from "./drift-changes";
+import { ADD_GHOST, BINARY, type Change, FILE, FURTHER, GHOST, REPAIRED, REPORTED } from "./drift-changes";
 import { k0sInvocationIds } from "./inspect";
 import { describeOnOwnLab, type DesiredNodes, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, type Machine, runOn, w1, w2, WORKER_FLAGS } from "./machines";
@@ -90,6 +90,18 @@ describeOnOwnLab("drift on real k0s", { controllers: CLUSTER.controllers }, (lab
         assert.equal((await lab().engine.shell(`${variable} pulumi up --yes >&2`)).status, 0);
         await assertCluster(CLUSTER);
         await assertClean();
+    });
+
+    it("joins a worker with the running k0s while every controller's binary is deleted", async () => {
+        await lab().saveProgram({ ...PROGRAM, workers: [w1] });
+        await up();
+        await runOn(w2, `rm -f ${BINARY}`);
+        for (const controller of CLUSTER.controllers) await runOn(controller, `cp ${BINARY} /root/k0s && rm ${BINARY}`);
+        await lab().saveProgram({ ...PROGRAM, workerInputs: { ...PROGRAM.workerInputs, k0s: {} } });
+        await up();
+        await runOn(w2, `${BINARY} version`);
+        for (const controller of CLUSTER.controllers) await runOn(controller, `mv /root/k0s ${BINARY}`);
+        await assertCluster(CLUSTER);
     });
 
     it("reports further changes, and no drift after they are undone by hand", async () => {

@@ -2,6 +2,8 @@
 import { constants } from "node:fs";
 import { sha256Hex } from "./checksum";
 
+export const K0S_PID = 700;
+
 interface Owner {
     readonly user: string;
     readonly group: string;
@@ -17,8 +19,16 @@ export class FileSystem {
     /** Serves as the modification time: each write counts as one second. */
     private writeCount = 0;
 
+    /** `runningBinary` returns the content of `/proc/<K0S_PID>/exe`. */
+    constructor(private readonly runningBinary: () => Buffer | undefined) {}
+
     read(path: string): Buffer | undefined {
-        return this.files.get(path)?.content;
+        return this.entry(path)?.content;
+    }
+
+    private entry(path: string): { content: Buffer; mode: number } | undefined {
+        const content = path === `/proc/${K0S_PID}/exe` ? this.runningBinary() : undefined;
+        return content === undefined ? this.files.get(path) : { content, mode: 0o755 };
     }
 
     text(path: string): string | undefined {
@@ -26,7 +36,7 @@ export class FileSystem {
     }
 
     mode(path: string): number | undefined {
-        return this.files.get(path)?.mode;
+        return this.entry(path)?.mode;
     }
 
     owner(path: string): Owner {

@@ -52,7 +52,7 @@ const DEBIAN_OS_RELEASE = 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian GNU/L
 
 export class SimHost {
     readonly options: HostOptions;
-    files = new FileSystem();
+    files: FileSystem = new FileSystem(() => this.units.daemon?.executable);
     units: ServiceManager = new ServiceManager(this);
     powered = true;
     /** The number of reboots, from which the boot ID is derived. */
@@ -210,7 +210,7 @@ export class SimHost {
         this.recordAndRun("replaced by a blank machine", () => {
             this.units.powerOff();
             this.world.disconnect(this);
-            this.files = new FileSystem();
+            this.files = new FileSystem(() => this.units.daemon?.executable);
             this.units = new ServiceManager(this);
             this.machineId = this.world.random.hex(32);
             this.hostKey = newSshKey();
