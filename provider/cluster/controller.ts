@@ -127,6 +127,11 @@ export class InvalidYaml extends UnusableHelper {
     constructor(readonly path: string) {
         super(`its ${path} is not YAML`);
     }
+
+    get advice(): string {
+        const source = this.path === RUNTIME_CONFIG ? "" : ` ${RUNTIME_CONFIG} has the running configuration.`;
+        return `Correct ${this.path} on the controller, then run again. Do not restart k0s before that.${source}`;
+    }
 }
 
 /** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */

@@ -14,6 +14,7 @@ import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membershi
 import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
 import {
+    InvalidYaml,
     NeverJoined,
     NoEvidenceOfCluster,
     NoLeader,
@@ -41,7 +42,10 @@ export class LoneControllerError extends RefusedError {
             stage: FIND_HELPER_STAGE,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
-            advice: certificateValidityAdvice(reasonOf(cause)) ?? START_SOLE_CONTROLLER_ADVICE,
+            advice:
+                cause instanceof InvalidYaml
+                    ? cause.advice
+                    : (certificateValidityAdvice(reasonOf(cause)) ?? START_SOLE_CONTROLLER_ADVICE),
             topic: "lone-controller",
             cause,
         });
@@ -87,6 +91,7 @@ export interface SkippedCandidate extends ControllerState {
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly storageError?: UnsupportedStorageError;
+    readonly yamlError?: InvalidYaml;
 }
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
@@ -113,6 +118,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         hasTimedOut: error instanceof TimeoutError,
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
+        ...(error instanceof InvalidYaml && { yamlError: error }),
     };
 }
 
@@ -158,8 +164,11 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     const mayBeOutage = !hasNoController && certificateValidityAdvice(output) === undefined;
     const outage = mayBeOutage ? describeOutage(possibleMembers) : undefined;
 
+    const yamlError = reportedCandidates.find((candidate) => candidate.yamlError !== undefined)?.yamlError;
+
     let advice: string;
     if (isNewCluster) advice = missingClusterAdvice(context);
+    else if (yamlError !== undefined) advice = yamlError.advice;
     else if (hasNoController) advice = CONTROLLERS_CHANGED_ADVICE;
     else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
 

@@ -113,4 +113,19 @@ describeScenes("drift whose repair would be refused", __filename, [
             assert.deepEqual(storedDrift(scene), [`c1: the configuration ${K0S_YAML} is not valid`]);
         },
     },
+    ...Object.entries({
+        "its update": { plane: { restartTriggers: ["1"] } },
+        "a join": { pools: { pool: "w2" } },
+    }).map(([operation, edit]): SceneCase => ({
+        title: `${operation} advises correcting the only controller's k0s.yaml, and works afterwards`,
+        start: ONE,
+        async play(scene) {
+            const undo = replaceFile(scene.sim.getHost("c1"), K0S_YAML, "spec: [");
+            const errors = await scene.tryUp(edit);
+            assert.match(errors, /Correct \/etc\/k0s\/k0s\.yaml on the controller/);
+            assert.doesNotMatch(errors, /other controllers|systemctl start/);
+            undo();
+            await scene.up(edit);
+        },
+    })),
 ]);
