@@ -21,7 +21,7 @@ import type { Etcd } from "../adapters/etcd";
 import type { Host, HostView } from "../adapters/host";
 import { inheritableConfig } from "../adapters/k0s/config";
 import { CONFIG_PATH } from "../adapters/k0s/paths";
-import { parseK0sYaml } from "../adapters/k0s/yaml";
+import { parseK0sYaml, tryParseK0sYaml } from "../adapters/k0s/yaml";
 import type { Kube } from "../adapters/kube";
 import { loadKubeLibrary } from "../adapters/kube/apis";
 import { type KubeOptions, openKube } from "../adapters/kube/client";
@@ -394,4 +394,10 @@ export async function readYaml(host: HostView, path: string, deadline: Deadline)
     } catch {
         throw new InvalidYaml(path);
     }
+}
+
+/** Undefined if the file is missing or is not YAML, which the probe reports. */
+export async function tryReadYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
+    const content = await host.readFile(path, deadline);
+    return content && tryParseK0sYaml(content.toString("utf8"));
 }

@@ -45,6 +45,7 @@ import { undoJoin, dryRunUndo } from "../pipelines/undo-join";
 import { updateNode } from "../pipelines/update-node";
 import type { Action } from "../run/in-flight";
 import type { Run } from "../run/run";
+import { readVersionFacts } from "../stages/checks/check-versions";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
 import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin, type FutureJoin } from "./create/simulate-join";
@@ -200,11 +201,9 @@ async function predictFacts(
 
 /** Reads what only the checks before every operation need: whether autopilot or MKE is upgrading the cluster. */
 async function gatherInitialCheckFacts(session: Session, facts: Facts): Promise<InitialCheckFacts> {
-    const { mke } = session.cluster.kube;
-    const isMke = facts.cluster.mke;
-    const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), isMke ? mke.config() : undefined]);
-    const nodePlans = isMke ? await mke.nodePlans() : [];
-    return { ...facts, autopilotPlans, nodePlans, mkeConfig, departures: facts.run.departures };
+    const { cluster: clusterFacts, nodeName, run } = facts;
+    const versions = await readVersionFacts({ cluster: session.cluster, clusterFacts, nodeName });
+    return { ...facts, ...versions, departures: run.departures };
 }
 
 function toConnectedDryRun(

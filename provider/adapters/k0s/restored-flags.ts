@@ -1,6 +1,5 @@
-import { flagNames, splitFlag, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import { flagNames, joinFlagValues, splitFlag, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
-import { parseRawArgs } from "../../model/settings/raw-args";
 import { buildInstallFlags } from "./install-flags";
 
 /** Flags that are never copied from the backup, even if the inputs do not set them. `-c` is short for `--config`. */
@@ -34,10 +33,4 @@ export function withoutHostArgs(flags: readonly string[]): string[] {
         const portableArgs = value.replace(HOST_KUBELET_ARGS, "").trim();
         return portableArgs === "" ? [] : [`${name}=${portableArgs}`];
     });
-}
-
-/** Rewrites `--flag value`, which a hand-edited unit may have, as `--flag=value`. */
-function joinFlagValues(args: readonly string[]): string[] {
-    const joined = parseRawArgs(args).map(({ tokens }) => tokens.join("="));
-    return joined.filter((arg) => arg.startsWith("-"));
 }

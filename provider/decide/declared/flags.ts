@@ -1,10 +1,10 @@
 /** Compares `installFlags` with the arguments of the k0s service, which `k0s install` writes in its own spelling. */
-import { allFlagValues, flagNames, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
-import { parseRawArgs } from "../../model/settings/raw-args";
+import { allFlagValues, flagNames, joinFlagValues, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import { ENVIRONMENT_FLAGS } from "../host/unit-flags";
 import { normalizeScalar } from "./config";
 
 /** These flags configure `k0s install` itself, and never reach the service's arguments. */
-const INSTALLER_FLAGS = ["--env", "-e", "--force", "--start"];
+const INSTALLER_FLAGS = [...ENVIRONMENT_FLAGS, "--force", "--start"];
 /** k0s or pulumi-mke adds entries of its own to these lists. */
 const SHARED_LISTS = [KUBELET_EXTRA_ARGS, "--logging", "--labels", "--taints"];
 /** The probe cuts an argument off at such a value, because it may be a secret. */
@@ -12,7 +12,7 @@ const REDACTED = /(token|password|secret)[= ]|[A-Za-z0-9+/=]{200}|\b[a-z0-9]{6}\
 
 /** The names of the declared flags that the service lacks, or has with other values. */
 export function findDifferingFlags(args: readonly string[], installFlags: readonly string[]): string[] {
-    const actualFlags = parseRawArgs(args).map(({ tokens }) => tokens.join("="));
+    const actualFlags = joinFlagValues(args);
     return [...new Set(flagNames(installFlags))].filter((name) => {
         const values = allFlagValues(installFlags, name);
         if (INSTALLER_FLAGS.includes(name) || values.some((value) => REDACTED.test(`${name}=${value}`))) return false;

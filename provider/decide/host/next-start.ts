@@ -4,7 +4,7 @@
  */
 import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
-import { changedFlagNames, lastFlagValue } from "../../model/machine/flags";
+import { changedFlagNames, joinFlagValues, lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
@@ -115,15 +115,6 @@ function describeOtherFlags(
     );
     if (names.length === 0) return undefined;
     return `${service} would start with other flags than k0s runs with: ${shortList(names)}`;
-}
-
-/** Turns `--name value` into `--name=value`, and drops the other words, so that no value can pass for a name. */
-function joinFlagValues(args: readonly string[]): string[] {
-    return args.flatMap((arg, index) => {
-        const next = args[index + 1] ?? "-";
-        if (!arg.startsWith("-")) return [];
-        return arg.includes("=") || next.startsWith("-") ? [arg] : [`${arg}=${next}`];
-    });
 }
 
 /** The files that show k0s that its node has joined. */

@@ -5,7 +5,7 @@ import type { DepartingNode } from "../../model/program/intent";
 import { TOKEN_ANNOTATION } from "../../model/membership/node-identity";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { parseOwner } from "../../model/program/owner";
-import type { PulumiCommand } from "../../model/program/pulumi-command";
+import { isTargeted, type PulumiCommand } from "../../model/program/pulumi-command";
 import type { RemovePlan } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
@@ -39,17 +39,16 @@ export function selectUndeclaredJoins(
     joins: readonly UnstoredJoin[],
     { declared, inventory, command }: { declared: Declared; inventory: Inventory; command: PulumiCommand },
 ): UndeclaredJoins {
-    const { name, targets, excludes, excludesProtected } = command;
+    const { name } = command;
     const undeclared = joins.filter((join) => inventory.standingOfJoin(join) !== "declared");
-    const isTargeted = targets.length + excludes.length > 0 || excludesProtected;
     // Without the CLI's arguments, only a `check` of every node shows that the run is not targeted.
     const mayBeTargeted = name === undefined && declared.nodes.some(({ progress }) => progress === "declared");
-    const knowsProgram = declared.batchCount > 0 || (name === "destroy" && !isTargeted);
+    const knowsProgram = declared.batchCount > 0 || (name === "destroy" && !isTargeted(command));
     const isDecided = knowsProgram && (declared.isComplete || !mayBeTargeted);
     const abandoned = undeclared.filter((join) => isDecided && inventory.standingOfJoin(join) === "abandoned");
     // An unhealthy controller blocks every other removal, and a worker may use a controller as its API server.
     const rank = ({ kind, isReady }: UnstoredJoin): number => (kind === "worker" ? 1 : isReady ? 2 : 0);
-    const obstacle = declared.hasFailed ? PROGRAM_FAILED : isTargeted || mayBeTargeted ? TARGETED : undefined;
+    const obstacle = declared.hasFailed ? PROGRAM_FAILED : isTargeted(command) || mayBeTargeted ? TARGETED : undefined;
     return {
         abandoned: abandoned
             .map((join) => (obstacle ? { obstacle, ...join } : join))

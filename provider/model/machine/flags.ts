@@ -18,6 +18,12 @@ export function normalizeFlags(flags: readonly string[]): string[] {
     });
 }
 
+/** Rewrites `--name value` as `--name=value`, and drops the other words, so that no value can pass for a name. */
+export function joinFlagValues(args: readonly string[]): string[] {
+    const joined = parseRawArgs(args).map(({ tokens }) => tokens.join("="));
+    return joined.filter((arg) => arg.startsWith("-"));
+}
+
 /** Whether both lists are equivalent. Order matters only among repetitions of the same flag. */
 export function areFlagsEquivalent(before: readonly string[], after: readonly string[]): boolean {
     return changedFlagNames(before, after).length === 0;

@@ -2,8 +2,8 @@
 import { withoutAddedSans } from "../../adapters/k0s/config";
 import { configPathOf } from "../../adapters/k0s/paths";
 import { findUneditableReason, setsVariable, unitPath } from "../../adapters/k0s/unit-file";
-import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
+import { tryReadYaml } from "../../cluster/controller";
 import { findDifferingFlags } from "../../decide/declared/flags";
 import { isOtherMachine, ownershipMarkerOf } from "../../decide/identity/identity";
 import type { Situation } from "../../decide/tasks/facts";
@@ -34,8 +34,7 @@ async function readConfigs({ inputs, target, cluster }: Session, args: readonly 
     // k0s.yaml also shows which of the `files` holds the encryption keys.
     if (inputs.role === "worker" || (inputs.k0sConfig === undefined && Object.keys(inputs.files).length === 0))
         return {};
-    const content = await target.readFile(configPathOf(args), commandDeadline());
-    const config = content && tryParseK0sYaml(content.toString("utf8"));
+    const config = await tryReadYaml(target, configPathOf(args), commandDeadline());
     const object = usesDynamicConfig(args) ? await cluster.kube.dynamicConfig() : undefined;
     return {
         config: config === undefined ? undefined : withoutAddedSans(objectOrEmpty(config)),

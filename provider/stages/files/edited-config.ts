@@ -1,9 +1,7 @@
-import type { Host } from "../../adapters/host";
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
-import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
-import { namesConfig, type RuntimeConfig } from "../../cluster/controller";
+import { namesConfig, type RuntimeConfig, tryReadYaml } from "../../cluster/controller";
 import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
 import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
@@ -46,10 +44,4 @@ export async function inspectDefaultConfig(
         warning: `${CONFIG_PATH} was deleted, so k0s would start with its defaults. Restore it from ${RUNTIME_CONFIG}`,
         failures: [{ path: CONFIG_PATH, what: describeFault({ kind: "config-missing", path: CONFIG_PATH }) }],
     };
-}
-
-/** Undefined if the file is missing or is not YAML, which the probe reports. */
-async function tryReadYaml(host: Host, path: string, deadline: Deadline): Promise<unknown> {
-    const content = await host.readFile(path, deadline);
-    return content && tryParseK0sYaml(content.toString("utf8"));
 }
