@@ -19,10 +19,10 @@ import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { READ_CLUSTER_SECONDS } from "../reconcile/probe-host";
 import type { RetryRequest } from "../reconcile/retry-policy";
-import type { ManagedNode, Session } from "../reconcile/session";
+import type { Session } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { removeAbandonedJoin } from "./remove-abandoned";
-import { listKnownJoins, readUnstoredJoins, type UnstoredJoins } from "./unstored-joins";
+import { listKnownJoins, readUnstoredJoins, type RemovalFailure, type UnstoredJoins } from "./unstored-joins";
 
 /** How long a run waits for the program to declare a node after all, for example behind an `await`. */
 const PROGRAM_SECONDS = 30;
@@ -35,20 +35,10 @@ const RESOLVABLE_TOPICS: readonly (string | undefined)[] = [
     "stranded-workers",
 ];
 
-interface Failure {
-    readonly error: unknown;
-    readonly via: NodeInputs;
-}
-
-const settledNodes = new WeakSet<ManagedNode>();
-const programDeadlines = new WeakMap<UnstoredJoins, Deadline>();
-/** The removal has failed, and is tried again once the run's other operations have ended. */
-const failures = new WeakMap<UnstoredJoins, Failure>();
-
 /** The `runsFirst` of the tasks that Pulumi's calls start. */
 export async function removeAbandonedFirst(session: Session, action: Action): Promise<RetryRequest | undefined> {
     const { node, run, inputs, state, cluster } = session;
-    if (settledNodes.has(node) || node.isUnderway === true) return undefined;
+    if (node.hasSettledJoins === true || node.isUnderway === true) return undefined;
     const { clusterId } = cluster.helperControllerFacts;
     const joins = await readUnstoredJoins(run, { owner: inputs.owner, clusterId }, cluster.kube);
     const { abandoned, undecided } = joins.selectUndeclared();
@@ -57,7 +47,7 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
     // The delete of a broken node goes ahead, because that node can be what blocks the removal.
     const erasesHealthyNode = action === "remove" && isServing(state, await readCachedCluster(cluster, deadline));
     const changesVoters = inputs.role !== "worker" && (action === "add" || erasesHealthyNode);
-    settledNodes.add(node);
+    node.hasSettledJoins = true;
     const settle = async (): Promise<undefined> => {
         await waitForProgram(run, joins);
         reportObstacles(joins, inputs, changesVoters);
@@ -74,7 +64,7 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
 /** Call when no create, update or delete is running. Throws if a removal that had to wait for them still fails. */
 export async function retryAbandonedJoins(run: Run): Promise<void> {
     for (const joins of await listKnownJoins(run)) {
-        const failure = failures.get(joins);
+        const { failure } = joins;
         if (failure === undefined) continue;
         const remaining = await removeAll(run, joins, failure.via, { retries: failure.error instanceof RefusedError });
         if (remaining !== undefined) throw remaining.error;
@@ -83,8 +73,7 @@ export async function retryAbandonedJoins(run: Run): Promise<void> {
 
 /** A resource that is missing from the manifests so far is dropped for certain only when Pulumi begins to delete. */
 async function waitForProgram(run: Run, joins: UnstoredJoins): Promise<void> {
-    const deadline = programDeadlines.get(joins) ?? Deadline.afterSeconds(PROGRAM_SECONDS);
-    programDeadlines.set(joins, deadline);
+    const deadline = (joins.programDeadline ??= Deadline.afterSeconds(PROGRAM_SECONDS));
     const { program } = run;
     const mayChange = (): boolean => {
         const { abandoned, undecided } = joins.selectUndeclared();
@@ -108,7 +97,7 @@ export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVo
 }
 
 /**
- * Returns the first failure, which the next caller's retry may clear from `failures` at once. One removal can permit
+ * Returns the first failure, which the next caller's retry may clear from `joins` at once. One removal can permit
  * another, so it repeats while any succeeds.
  */
 function removeAll(
@@ -116,23 +105,23 @@ function removeAll(
     joins: UnstoredJoins,
     via: NodeInputs,
     { retries }: { retries: boolean },
-): Promise<Failure | undefined> {
+): Promise<RemovalFailure | undefined> {
     return joins.removals.run(async () => {
-        for (let isWorthTrying = retries || !failures.has(joins); isWorthTrying;) {
+        for (let isWorthTrying = retries || joins.failure === undefined; isWorthTrying;) {
             const { length } = joins.all;
-            failures.delete(joins);
+            joins.failure = undefined;
             for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle === undefined)) {
                 try {
                     await removeAbandonedJoin(run, joins, join, via);
                     joins.forget(join);
                 } catch (error) {
                     logOf(via).line(`${join.nodeName} stays for now: ${reasonOf(error)}`);
-                    if (!failures.has(joins)) failures.set(joins, { error, via });
-                    if (!(error instanceof RefusedError)) return failures.get(joins);
+                    joins.failure ??= { error, via };
+                    if (!(error instanceof RefusedError)) return joins.failure;
                 }
             }
-            isWorthTrying = failures.has(joins) && joins.all.length < length;
+            isWorthTrying = joins.failure !== undefined && joins.all.length < length;
         }
-        return failures.get(joins);
+        return joins.failure;
     });
 }

@@ -1,5 +1,6 @@
 /** Reads, once per run and cluster, the joins that Pulumi never stored, and remembers what the run has done about them. */
 import type { Kube } from "../../adapters/kube";
+import type { Deadline } from "../../basics/deadline";
 import { Queue } from "../../basics/queue";
 import { selectUndeclaredJoins, type UndeclaredJoins } from "../../decide/inventory/abandoned-joins";
 import { takeInventory } from "../../decide/inventory/inventory";
@@ -13,14 +14,25 @@ import {
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { listLockTraces } from "../../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../../lock/running-update";
+import type { NodeInputs } from "../../model/inputs";
 import type { UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import { declaredOf, readStoredNodes } from "./lists";
 
+export interface RemovalFailure {
+    readonly error: unknown;
+    /** The inputs of the node whose operation tried the removal. */
+    readonly via: NodeInputs;
+}
+
 export class UnstoredJoins {
     /** The run's operations remove the abandoned joins in turn, so that each is removed once. */
     readonly removals = new Queue(1);
+    /** A removal has failed, and is tried again once the run's other operations have ended. */
+    failure: RemovalFailure | undefined;
+    /** When the run stops waiting for the program to declare a node after all. */
+    programDeadline: Deadline | undefined;
     private readonly marks = new Set<string>();
 
     constructor(

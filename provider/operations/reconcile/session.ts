@@ -69,6 +69,8 @@ export interface ManagedNode extends TrackedNode {
     readonly attemptedRemovals: string[];
     /** This operation completes a join or cleans up after an earlier one, so cancellation treats the node as changed. */
     readonly isUnderway?: true;
+    /** This operation has had its turn at removing the run's abandoned joins. */
+    hasSettledJoins?: true;
     /**
      * Checks whether the operation may still proceed after waiting in a queue. Another node may have failed meanwhile.
      */
