@@ -62,34 +62,37 @@ export function decideValueDrift(facts: NodeFacts, previous: NodeInputs): ValueD
     const keyFiles = findEditedKeyFile(facts, previous);
     // An edit of any setting writes all of `k0sConfig` to k0s.yaml, also on an adopted node.
     const isEdited = differingNames(deepPrintable(settingsOf(previous)), settingsOf(inputs)).length > 0;
-    // A fixed setting is not kept, so that an update is refused rather than restart k0s with the manual change.
-    const isKept = ({ field, obstacle }: Difference): boolean =>
-        field?.risk !== FIXED_SETTING_RISK && obstacle !== undefined;
-    const writtenFields = differences.filter((difference) =>
-        lacking.includes(difference) ? isEdited : !isKept(difference),
-    );
-    const isWritten = (path: readonly string[]): boolean =>
-        writtenFields.some(({ field }) => isDeepStrictEqual(field?.path, path));
+    const isInEdit = ({ field }: Difference): boolean => isEdited && field?.source === "k0s.yaml";
+    const written = [...changed.filter((difference) => !isKept(difference)), ...(isEdited ? lacking : [])];
     const writesAll = isEdited || facts.actualValues?.config === undefined;
     const keptCandidates = writesAll ? differences.flatMap(({ field }) => field ?? []) : settledFields(facts, previous);
     const isAdopted = ownershipMarkerOf(host)?.lacking !== undefined || state.origin === "adopted";
-    const stillLacking = lacking.filter(({ field }) => !isEdited || field?.source !== "k0s.yaml");
+    const stillLacking = lacking.filter((difference) => !isInEdit(difference));
     return {
         restored: restored.map(({ message }) => message),
         reported: [
             ...changed
                 .filter((difference) => !restored.includes(difference))
-                .filter((difference) => !isEdited || difference.field?.source !== "k0s.yaml" || isKept(difference))
+                .filter((difference) => !isInEdit(difference) || isKept(difference))
                 .map(({ message, obstacle = restartObstacle ?? "" }) => `${message} (${obstacle})`),
             ...keyFiles.map((path) => `file ${path} differs from the program (${riskObstacle(ENCRYPTION_RISK)})`),
         ],
         restoredFields: restored.flatMap(({ field }) => field ?? []),
         restoredFlags: restored.filter(({ kind }) => kind === "flag").map(({ name }) => name),
         restoresEnvironment: restored.some(({ kind }) => kind === "variable"),
-        keptFields: keptCandidates.map(({ path }) => path).filter((path) => !isWritten(path)),
+        keptFields: keptCandidates.map(({ path }) => path).filter((path) => !concernsField(written, path)),
         keptFiles: keyFiles,
         lacking: isAdopted && declaresValues(inputs) ? stillLacking.map(({ name }) => name) : undefined,
     };
+}
+
+/** A fixed setting is not kept, so that an update is refused rather than restart k0s with the manual change. */
+function isKept({ field, obstacle }: Difference): boolean {
+    return field?.risk !== FIXED_SETTING_RISK && obstacle !== undefined;
+}
+
+function concernsField(differences: readonly Difference[], path: readonly string[]): boolean {
+    return differences.some(({ field }) => isDeepStrictEqual(field?.path, path));
 }
 
 /** The value of `HostMarker.lacking` for a node that is being adopted. */

@@ -50,7 +50,12 @@ export interface UnstoredJoin extends RunningNode {
     /** Those of its resource's pending creates. A retry writes its token to the host before it annotates the node. */
     readonly pendingTokens?: readonly string[];
     /** Why it must not be removed, even if the program has dropped it. */
-    readonly obstacle?: { readonly what: string; readonly advice: string };
+    readonly obstacle?: Obstacle;
+}
+
+interface Obstacle {
+    readonly what: string;
+    readonly advice: string;
 }
 
 /** False if there can be no unstored join, whatever the Nodes and EtcdMembers are. */
@@ -108,15 +113,24 @@ function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): 
     if (pendingCreate?.resource?.retainOnDelete === true) return undefined;
     const pendingTokens = creates.flatMap((create) => create.token ?? []);
     const join = { ...node, host: record?.target ?? ownCreate?.host ?? node.host, pendingCreate, pendingTokens };
+    const proof = judgeProof(join, ownCreate !== undefined);
+    if (proof === "none") return undefined;
+    if (proof !== "sufficient") return { ...join, obstacle: proof };
+    return pendingCreate?.resource?.protect === true ? { ...join, obstacle: PROTECTED } : join;
+}
+
+/** Whether the records prove that Pulumi never stored the node. Returns an obstacle if they only suggest it. */
+function judgeProof(
+    { record, isAnnotated, pendingCreate }: UnstoredJoin,
+    hasTokenOfCreate: boolean,
+): "sufficient" | "none" | Obstacle {
+    if (hasTokenOfCreate || record?.isAbandoned === true) return "sufficient";
     const isLegacyCreate = pendingCreate !== undefined && pendingCreate.token === undefined;
+    if (record === undefined) return isLegacyCreate ? WITHOUT_TOKEN : "none";
     // The record of a finished join also remains if the lock could not be released.
-    const isUnfinished =
-        record !== undefined && record.storedToken === undefined && (!node.isAnnotated || isLegacyCreate);
-    const mayBeReleased = pendingCreate === undefined && record?.tracksStorage !== true && record?.isAbandoned !== true;
-    if (isUnfinished && mayBeReleased) return { ...join, obstacle: WITHOUT_PENDING_CREATE };
-    if (ownCreate !== undefined || isUnfinished || record?.isAbandoned === true)
-        return pendingCreate?.resource?.protect === true ? { ...join, obstacle: PROTECTED } : join;
-    return record === undefined && isLegacyCreate ? { ...join, obstacle: WITHOUT_TOKEN } : undefined;
+    const isUnfinished = record.storedToken === undefined && (!isAnnotated || isLegacyCreate);
+    if (!isUnfinished) return "none";
+    return pendingCreate !== undefined || record.tracksStorage === true ? "sufficient" : WITHOUT_PENDING_CREATE;
 }
 
 const PROTECTED = { what: "it was created with `protect`", advice: "" };
