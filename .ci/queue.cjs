@@ -22,7 +22,7 @@ const TIME_LIMIT = "60m";
 const EXTRA_UNTIL_MS = Number(process.argv[2] ?? Infinity) * 1000;
 const COMMIT = process.argv[3] || "0";
 /** The extra jobs that always run take about this long together, so that even a slow machine gives each its turn. */
-const TURN_SECONDS = 400;
+const TURN_SECONDS = 300;
 
 /** How each kind of job is counted. */
 const KINDS = {

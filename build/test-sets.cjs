@@ -40,39 +40,38 @@ const SMOKE = ["scenes/lifecycle/api-addresses.test.js", "scenes/replacement/rep
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "scenes/configurations/", "scenes/", "world/sim/"];
 
-/** The number of CI jobs that share the long tests of a slow file; see test/world/support/shards.ts. */
+/** The number of extra CI jobs that share the long tests of a slow file; see test/world/support/shards.ts. */
 const SHARDS = {
-    "adapters/host/hostile-values.test.js": 2,
     "operations/upgrade-paths.test.js": 3,
     "scenes/bootstrap/bootstrap.test.js": 3,
     "scenes/configurations/configurations.test.js": 3,
     "scenes/drift/table.test.js": 6,
     "scenes/rollout/combined-edits.e2e.test.js": 4,
-    "scenes/rollout/combined-upgrades.e2e.test.js": 5,
-    "scenes/lifecycle/components.e2e.test.js": 3,
+    "scenes/rollout/combined-upgrades.e2e.test.js": 4,
+    "scenes/lifecycle/components.e2e.test.js": 2,
     "scenes/dead-nodes/dead-machines.e2e.test.js": 3,
     "scenes/removal/declared-cluster.e2e.test.js": 3,
-    "scenes/drift/drift.e2e.test.js": 3,
-    "scenes/joining/failed-create.e2e.test.js": 3,
+    "scenes/drift/drift.e2e.test.js": 2,
+    "scenes/joining/failed-create.e2e.test.js": 2,
     "scenes/replacement/fixed-addresses.e2e.test.js": 2,
     "scenes/interrupted/gone-wrong.e2e.test.js": 4,
     "scenes/security/keys.e2e.test.js": 2,
     "scenes/interrupted/killed.e2e.test.js": 4,
-    "scenes/interrupted/killed-between.e2e.test.js": 3,
-    "scenes/languages/languages.e2e.test.js": 5,
-    "scenes/lifecycle/life.e2e.test.js": 3,
+    "scenes/interrupted/killed-between.e2e.test.js": 2,
+    "scenes/languages/languages.e2e.test.js": 4,
+    "scenes/lifecycle/life.e2e.test.js": 2,
     "scenes/removal/listed-hosts.e2e.test.js": 3,
     "scenes/preview/live-preview.e2e.test.js": 3,
-    "scenes/scale/many-nodes.e2e.test.js": 3,
-    "scenes/drift/outside.e2e.test.js": 3,
+    "scenes/scale/many-nodes.e2e.test.js": 2,
+    "scenes/drift/outside.e2e.test.js": 2,
     "scenes/languages/plugin.e2e.test.js": 3,
-    "scenes/removal/removal.e2e.test.js": 4,
-    "scenes/restore/restore.e2e.test.js": 2,
-    "scenes/rollout/upgrade.e2e.test.js": 2,
+    "scenes/removal/removal.e2e.test.js": 3,
+    "scenes/restore/restore.e2e.test.js": 1,
+    "scenes/rollout/upgrade.e2e.test.js": 1,
     "scenes/examples/clouds.test.js": 4,
     "scenes/examples/machines.test.js": 2,
     "scenes/interrupted/killed.test.js": 7,
-    "scenes/interrupted/killed-lost.test.js": 3,
+    "scenes/interrupted/killed-lost.test.js": 2,
     "scenes/interrupted/killed-successor.test.js": 3,
     "scenes/interrupted/killed-upgrade.test.js": 4,
     "scenes/interrupted/others-at-work.test.js": 2,
@@ -171,7 +170,7 @@ function runOf(set) {
     };
 }
 
-/** The tests of `test:integration` and `test:long`, as jobs of .ci/queue.cjs. Shards after a file's first are extra. */
+/** The tests of `test:integration` and `test:long`, as jobs of .ci/queue.cjs. All shards but 0 are extra. */
 function ciJobs() {
     return allTests()
         .filter((name) => isIntegration(name) || hasLong(name))
@@ -179,8 +178,8 @@ function ciJobs() {
             const command = `mocha dist/test/${name}${isIntegration(name) ? "" : ` -g ${LONG}`}`;
             const count = SHARDS[name];
             if (count === undefined) return `tests ${command}`;
-            const jobOf = (index) => `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index + 1}/${count} ${command}`;
-            return [...Array(count).keys()].map(jobOf);
+            const jobOf = (index) => `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index}/${count} ${command}`;
+            return [...Array(count + 1).keys()].map(jobOf);
         });
 }
 

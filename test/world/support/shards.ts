@@ -1,32 +1,36 @@
 /**
- * Mocha root hook that divides the long tests between CI jobs. `TEST_SHARD=2/3` runs every third long test, starting
- * with the second. The tests that are not long belong to the first shard.
+ * Mocha root hook that divides the tests between CI jobs. `TEST_SHARD=0/3` runs those that every commit must pass: the
+ * tests that are not long, or else the first test. `TEST_SHARD=2/3` runs every third of the others, starting with the second.
  */
-import type { Context, Suite, Test } from "mocha";
+import type { Context, Suite } from "mocha";
 
 const LONG = "@long";
 
 export const mochaHooks = { beforeAll: keepShard };
 
-/** Returns the cases that belong to this process's shard. */
+/** Returns the long cases that belong to this process's shard. */
 export function inShard<T>(cases: readonly T[]): T[] {
-    const { index, count } = currentShard();
-    return cases.filter((_, position) => position % count === index);
+    const { shard, count } = currentShard() ?? { shard: 1, count: 1 };
+    return cases.filter((_, position) => (position % count) + 1 === shard);
 }
 
-function currentShard(): { readonly index: number; readonly count: number } {
-    const text = process.env["TEST_SHARD"] ?? "1/1";
+function currentShard(): { readonly shard: number; readonly count: number } | undefined {
+    const text = process.env["TEST_SHARD"];
+    if (text === undefined) return undefined;
     const [shard = 0, count = 0] = /^\d+\/\d+$/.test(text) ? text.split("/").map(Number) : [];
-    if (shard < 1 || shard > count) throw new Error(`TEST_SHARD must be a fraction such as 2/3, got "${text}"`);
-    return { index: shard - 1, count };
+    if (count < 1 || shard > count) throw new Error(`TEST_SHARD must be a fraction such as 2/3, got "${text}"`);
+    return { shard, count };
 }
 
 function keepShard(this: Context): void {
-    const suites = this.test?.parent === undefined ? [] : withDescendants(this.test.parent);
-    const isLong = (test: Test): boolean => test.fullTitle().includes(LONG);
-    const long = new Set(inShard(suites.flatMap(({ tests }) => tests).filter(isLong)));
-    const isFirst = currentShard().index === 0;
-    for (const suite of suites) suite.tests = suite.tests.filter((test) => (isLong(test) ? long.has(test) : isFirst));
+    const current = currentShard();
+    if (current === undefined || this.test?.parent === undefined) return;
+    const suites = withDescendants(this.test.parent);
+    const all = suites.flatMap(({ tests }) => tests);
+    const ordinary = all.filter((test) => !test.fullTitle().includes(LONG));
+    const required = new Set(ordinary.length > 0 ? ordinary : all.slice(0, 1));
+    const kept = current.shard === 0 ? required : new Set(inShard(all.filter((test) => !required.has(test))));
+    for (const suite of suites) suite.tests = suite.tests.filter((test) => kept.has(test));
 }
 
 function withDescendants(suite: Suite): Suite[] {

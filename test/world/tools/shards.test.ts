@@ -17,12 +17,13 @@ describe("TEST_SHARD", () => {
     before(() => {
         folder = mkdtempSync(join(tmpdir(), "mke-shards-"));
         writeFileSync(join(folder, "suite.js"), SUITE);
+        writeFileSync(join(folder, "long.js"), SUITE.replace('run("a");', ""));
     });
     after(() => rmSync(folder, { recursive: true }));
 
-    function run(TEST_SHARD: string | undefined) {
+    function run(TEST_SHARD: string | undefined, file = "suite.js") {
         const args = [join(root, "node_modules/mocha/bin/_mocha"), "-r", join(__dirname, "../support/shards.js")];
-        return spawnSync(process.execPath, [...args, "suite.js"], {
+        return spawnSync(process.execPath, [...args, file], {
             cwd: folder,
             env: { TEST_SHARD },
             encoding: "utf8",
@@ -30,8 +31,13 @@ describe("TEST_SHARD", () => {
     }
 
     it("puts each test in exactly one shard", () => {
-        const ran = [undefined, "1/3", "2/3", "3/3"].map((shard) => run(shard).stderr);
-        assert.deepEqual(ran, ["abcde", "abe", "c", "d"]);
+        const ran = [undefined, "0/3", "1/3", "2/3", "3/3"].map((shard) => run(shard).stderr);
+        assert.deepEqual(ran, ["abcde", "a", "be", "c", "d"]);
+    });
+
+    it("requires the first test of a file that has only long tests", () => {
+        const ran = ["0/2", "1/2", "2/2"].map((shard) => run(shard, "long.js").stderr);
+        assert.deepEqual(ran, ["b", "ce", "d"]);
     });
 
     it("rejects a shard that does not exist", () => {
