@@ -10,6 +10,7 @@ import {
     pendingUpgradeDrift,
     summarizeDrift,
 } from "../../provider/model/drift";
+import { hostsInRemoveCommand } from "../../provider/model/program/intent";
 import { encodeOutputs, readNodeOutputs } from "../../provider/state/outputs";
 import { storedOutputs } from "../world/support/node-builders";
 
@@ -38,6 +39,15 @@ describe("stored drift", () => {
         const drift = ["k0s is not installed"];
         assert.ok(needsRebuild(readNodeOutputs({ state: "rebuild: k0s is not installed", drift }).drift));
         assert.ok(!needsRebuild(readNodeOutputs({ state: "k0s is not installed", drift }).drift));
+    });
+
+    it("causes no update if 0.12.0 stored it as not repaired, and still names a ghost's host", () => {
+        const message =
+            "etcd member <unnamed> at 10.0.0.9 (bc0a586342e08da3) is dead, and no resource of this stack manages it: " +
+            "3 of 4 voters are healthy, so etcd tolerates 0 more failures. " +
+            "If its machine is gone for good, run `PULUMI_MKE_REMOVE_UNREACHABLE=10.0.0.9 pulumi up`";
+        const { drift, reported } = readNodeOutputs({ drift: [`not repaired by up: ${message}`] });
+        assert.deepEqual([drift, reported, hostsInRemoveCommand(message)], [[], [message], ["10.0.0.9"]]);
     });
 
     it("is written only in sentences that this test pins for later releases", () => {
