@@ -20,7 +20,7 @@ import {
 import type { Etcd } from "../adapters/etcd";
 import type { Host, HostView } from "../adapters/host";
 import { inheritableConfig } from "../adapters/k0s/config";
-import { CONFIG_PATH } from "../adapters/k0s/paths";
+import { CONFIG_PATH, DEFAULT_K0S_PATH } from "../adapters/k0s/paths";
 import { parseK0sYaml, tryParseK0sYaml } from "../adapters/k0s/yaml";
 import type { Kube } from "../adapters/kube";
 import { loadKubeLibrary } from "../adapters/kube/apis";
@@ -314,6 +314,19 @@ function serviceCommandOf(facts: HostFacts, runningVersion: string): Pick<Helper
     // An upgrade is about to end the process.
     const usesProcess = isOtherFile && pid !== undefined && facts.marker?.operation?.kind !== "upgrade";
     return { k0sPath: usesProcess ? `/proc/${pid}/exe` : binaryPath, args };
+}
+
+/**
+ * The helper's `k0sPath` as of now. A path in /proc ends with its process, and a worker's operation does not keep the
+ * helper from restarting.
+ */
+export async function locateHelperBinary(
+    { helperController, helperControllerFacts: { k0sPath, k0sVersion, dataDir } }: ClusterConnection,
+    deadline: Deadline,
+): Promise<string> {
+    if (!k0sPath.startsWith("/proc/")) return k0sPath;
+    const facts = await helperController.probe({ dataDir, k0sPath: DEFAULT_K0S_PATH }, deadline);
+    return serviceCommandOf(facts, k0sVersion).k0sPath;
 }
 
 /** Returns k0s's status if k0s responds and is a controller. Otherwise throws the reason. */

@@ -6,6 +6,7 @@
  * - The "pins" are the cluster ID and CA fingerprint that the helper must have.
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
+import { DEFAULT_K0S_PATH } from "../adapters/k0s/paths";
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
 import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
@@ -38,7 +39,6 @@ const OTHER_CANDIDATES_TIMEOUT = 8_000;
 const UNRESPONSIVE_TIMEOUT = 250;
 export const TARGET_REASON = "it is the target of this operation";
 const TARGET_ALIAS_REASON = `${TARGET_REASON}, under another address`;
-const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
 /** How to inspect candidates, and what a helper must satisfy. */
 export interface CandidateRequest {

@@ -4,6 +4,7 @@ import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, RefusedError } from "../../basics/errors";
+import { locateHelperBinary } from "../../cluster/controller";
 import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
@@ -155,16 +156,18 @@ export interface BinarySource {
     readonly path: string;
     readonly version: string;
     readonly arch: string;
+    /** Returns the current path, if `path` may have become outdated. */
+    readonly locate?: (deadline: Deadline) => Promise<string>;
 }
 
-export function helperBinary({
-    cluster: { helperController, helperControllerFacts },
-}: Pick<HostOperation, "cluster">): BinarySource {
+export function helperBinary({ cluster }: Pick<HostOperation, "cluster">): BinarySource {
+    const { helperController, helperControllerFacts } = cluster;
     return {
         host: helperController,
         path: helperControllerFacts.k0sPath,
         version: helperControllerFacts.k0sVersion,
         arch: helperControllerFacts.arch,
+        locate: (deadline) => locateHelperBinary(cluster, deadline),
     };
 }
 
@@ -184,7 +187,8 @@ export async function copyBinaryFrom(
     const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
     if (refusal !== undefined)
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
-    await copyFromHelper(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
+    const sourcePath = (await source.locate?.(deadline)) ?? source.path;
+    await copyFromHelper(source.host, sourcePath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;

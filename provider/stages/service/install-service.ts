@@ -8,6 +8,7 @@ import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { inheritedSharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
+import { locateHelperBinary } from "../../cluster/controller";
 import { flagNames } from "../../model/machine/flags";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
@@ -31,7 +32,8 @@ const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
  * and the invalidation fail, the join's error is thrown.
  */
 export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
-    const { k0sPath, dataDir } = operation.cluster.helperControllerFacts;
+    const { dataDir } = operation.cluster.helperControllerFacts;
+    const k0sPath = await locateHelperBinary(operation.cluster, commandDeadline());
     const request = { k0sPath, dataDir, role: operation.kind, expirySeconds: TOKEN_LIFETIME_SECONDS };
     // An existing controller creates the token. It is only ever written to a file, never to a command line or a log.
     const { token, id: tokenId } = await operation.cluster.helperController.createJoinToken(request, commandDeadline());
@@ -163,8 +165,9 @@ function needsTokenAtStart(operation: HostOperation): boolean {
 /** Invalidates the token in the cluster and blanks it on the host. The second step runs even if the first fails. */
 async function revokeJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     const { cluster } = operation;
-    const { k0sPath, dataDir } = cluster.helperControllerFacts;
+    const { dataDir } = cluster.helperControllerFacts;
     try {
+        const k0sPath = await locateHelperBinary(cluster, deadline);
         await cluster.helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     } finally {
         if (!needsTokenAtStart(operation)) await writeBlankToken(operation, deadline);

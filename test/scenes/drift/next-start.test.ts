@@ -267,4 +267,13 @@ describeScenes("a node that would not come back from a reboot", __filename, [
             assert.deepEqual(scene.erased, ["c2"]);
         },
     },
+    {
+        title: "a worker joins while the same run restores the controller's binary and restarts it",
+        start: { plain: true, cp: "c1" },
+        async play(scene) {
+            replaceFile(scene.sim.getHost("c1"), K0S_PATH);
+            await scene.up({ pools: { pool: "w1" }, plane: { restartTriggers: ["1"] } });
+            assert.deepEqual(scene.usable.sort(), ["c1", "w1"]);
+        },
+    },
 ]);

@@ -23,6 +23,7 @@ export abstract class K0sDaemon {
     readonly world: SimWorld;
     /** The random ID that k0s generates at each start. */
     readonly invocationId: string;
+    readonly pid: number;
     readonly config: NodeConfig;
     /** The content of the binary that the process runs, which outlives the file. */
     readonly executable: Buffer | undefined;
@@ -35,6 +36,7 @@ export abstract class K0sDaemon {
         this.host = unit.host;
         this.world = unit.host.world;
         this.invocationId = this.world.random.hex(32);
+        this.pid = ++this.host.lastPid;
         this.config = nodeConfigOf(unit);
         this.executable = this.host.files.read(unit.args[0] ?? "");
         this.timers = new TimerGroup(this.world.clock);

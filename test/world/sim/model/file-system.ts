@@ -2,8 +2,6 @@
 import { constants } from "node:fs";
 import { sha256Hex } from "./checksum";
 
-export const K0S_PID = 700;
-
 interface Owner {
     readonly user: string;
     readonly group: string;
@@ -19,15 +17,16 @@ export class FileSystem {
     /** Serves as the modification time: each write counts as one second. */
     private writeCount = 0;
 
-    /** `runningBinary` returns the content of `/proc/<K0S_PID>/exe`. */
-    constructor(private readonly runningBinary: () => Buffer | undefined) {}
+    /** `runningBinary` returns the content of `/proc/<pid>/exe`. */
+    constructor(private readonly runningBinary: (pid: number) => Buffer | undefined) {}
 
     read(path: string): Buffer | undefined {
         return this.entry(path)?.content;
     }
 
     private entry(path: string): { content: Buffer; mode: number } | undefined {
-        const content = path === `/proc/${K0S_PID}/exe` ? this.runningBinary() : undefined;
+        const pid = /^\/proc\/(\d+)\/exe$/.exec(path)?.[1];
+        const content = pid === undefined ? undefined : this.runningBinary(Number(pid));
         return content === undefined ? this.files.get(path) : { content, mode: 0o755 };
     }
 

@@ -52,9 +52,10 @@ const DEBIAN_OS_RELEASE = 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian GNU/L
 
 export class SimHost {
     readonly options: HostOptions;
-    files: FileSystem = new FileSystem(() => this.units.daemon?.executable);
+    files: FileSystem = new FileSystem((pid) => this.executableOf(pid));
     units: ServiceManager = new ServiceManager(this);
     powered = true;
+    lastPid = 699;
     /** The number of reboots, from which the boot ID is derived. */
     bootCount = 0;
     /** The downtime during a reboot. */
@@ -210,7 +211,7 @@ export class SimHost {
         this.recordAndRun("replaced by a blank machine", () => {
             this.units.powerOff();
             this.world.disconnect(this);
-            this.files = new FileSystem(() => this.units.daemon?.executable);
+            this.files = new FileSystem((pid) => this.executableOf(pid));
             this.units = new ServiceManager(this);
             this.machineId = this.world.random.hex(32);
             this.hostKey = newSshKey();
@@ -224,6 +225,11 @@ export class SimHost {
 
     recordEvent(description: string): void {
         this.world.events.add("host", description, { host: this.name });
+    }
+
+    private executableOf(pid: number): Buffer | undefined {
+        const { daemon } = this.units;
+        return daemon?.pid === pid ? daemon.executable : undefined;
     }
 
     private recordAndRun(event: string, action: () => void): void {

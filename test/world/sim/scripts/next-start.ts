@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from "node:util";
 import { splitCommandLine } from "../../../../provider/adapters/host/unit-command";
 import { nodeConfigOf } from "../k0s/node-config";
 import { databasePath } from "../k0s/pki-files";
-import { K0S_PID } from "../model/file-system";
 import type { SimHost } from "../model/host";
 import { commandLineOf, type Unit } from "../model/units";
 import { k0sVersionAt } from "./files";
@@ -38,7 +37,7 @@ export function nextStartFacts({ files, units }: SimHost, dataDir: string): Fact
         (unit.hasInvalidConfig || !isDeepStrictEqual(nodeConfigOf(unit).raw, daemon.config.raw));
     const runningCommand = daemon && commandLineOf(daemon.config.args);
     return {
-        "start-pid": daemon && K0S_PID,
+        "start-pid": daemon?.pid,
         "start-fault": faults,
         "start-config-newer": isConfigNewer ? "yes" : undefined,
         "start-version": content === undefined || isRunningFile ? undefined : (version ?? ""),
