@@ -33,6 +33,8 @@ export interface Check<Subject, Context, Access extends RequiredAccess = Require
      * program may still create that prerequisite, so a check that fails in a preview may pass in `pulumi up`.
      */
     readonly dependsOnInfrastructure?: true;
+    /** The check reads something that the operation repairs first. A dry run repairs nothing, so it skips the check. */
+    readonly awaitsRepair?: (context: Context) => boolean;
     /** Builds the check's steps without running them. Returns false or undefined if the check does not apply. */
     readonly steps: (subject: Subject, context: Context) => Steps<Subject>;
 }
@@ -62,12 +64,13 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
         },
     };
     const dryRunSubject = { ...subject, log, isDryRun: true };
-    for (const { name, requiredAccess, requiredInputs = [], dependsOnInfrastructure = false, steps } of checks) {
+    for (const check of checks) {
+        const { name, requiredAccess, requiredInputs = [], dependsOnInfrastructure = false, steps } = check;
         if (requiredInputs.some((input) => unknownInputs.includes(input))) {
             unchecked.push(name);
             continue;
         }
-        if (requiredAccess === "write") {
+        if (requiredAccess === "write" || check.awaitsRepair?.(context) === true) {
             const isApplicable = Boolean(steps(dryRunSubject, context));
             if (isApplicable) unchecked.push(name);
             continue;

@@ -116,6 +116,8 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the k0s settings",
         requiredAccess: "cluster",
         requiredInputs: ["k0sConfig", "environment", "taints"],
+        awaitsRepair: ({ repair }) =>
+            repair.nextStart?.repairs.some(({ kind }) => kind === "unit-missing" || kind === "unit-masked") === true,
         steps: (operation, { changes: { settings, previous }, reconfigure }) =>
             settings && [
                 reconfigure.captureFrom(compareSettings, settings),

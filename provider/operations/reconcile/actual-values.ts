@@ -1,7 +1,7 @@
 /** Reads the host's values of the declared inputs that the probe does not cover. Most nodes need no further command. */
 import { withoutAddedSans } from "../../adapters/k0s/config";
 import { configPathOf } from "../../adapters/k0s/paths";
-import { findUneditableReason, setsVariable, unitPath } from "../../adapters/k0s/unit-file";
+import { findUneditableReason, setsVariable } from "../../adapters/k0s/unit-file";
 import { Deadline } from "../../basics/deadline";
 import { tryReadYaml } from "../../cluster/controller";
 import { findDifferingFlags } from "../../decide/declared/flags";
@@ -15,6 +15,7 @@ import type { HostFacts } from "../../model/host";
 import { isImageBundle } from "../../model/machine/image-bundles";
 import { nodeKindOf } from "../../model/inputs";
 import { isObject, objectOrEmpty } from "../../model/raw-object";
+import { readUnit } from "../../stages/service/read-unit";
 import { commandDeadline } from "../../stages/timing";
 import type { Session } from "./session";
 
@@ -68,10 +69,8 @@ async function readService(
     const variables = hasManagedEnvironment ? [] : Object.entries(environment);
     if (host.init === "other" || variables.length + findDifferingFlags(args, installFlags).length === 0)
         return undefined;
-    // A masked service is a link to /dev/null, which cannot be read as a file.
-    if (host.nextStart?.faults.some(({ kind }) => kind === "unit-masked") === true) return undefined;
     const kind = nodeKindOf(role);
-    const content = (await target.readFile(unitPath(host.init, kind), commandDeadline()))?.toString("utf8");
+    const content = await readUnit({ target, kind, hostFacts: host }, host.init, commandDeadline());
     if (content === undefined) return undefined;
     return {
         differingVariables: variables.flatMap(([name, value]) => (setsVariable(content, name, value) ? [] : name)),

@@ -42,6 +42,8 @@ import type { HostOperation } from "../operation";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
 import type { FileContent, FilePlan, PlannedContent } from "./file-content";
 import { configEditOf, planConfigChange, planDynamicConfig } from "./plan-config";
+import { readUnit } from "./read-unit";
+import { requireStartable } from "./require-startable";
 import { settingsRefusal } from "./settings-refusal";
 import { settingsOf } from "../../decide/host/applied-inputs";
 
@@ -276,7 +278,9 @@ async function planUnitChange(
         throw settingsRefusal(operation, `${immutableFlag} cannot be changed after the service is installed`);
     const init = requireInitSystem(operation);
     const path = unitPath(init, kind);
-    const content = (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
+    const content = (await readUnit(operation, init, deadline)) ?? "";
+    // This names the cause if the service is missing or masked.
+    if (content === "") requireStartable(operation);
     const reason = findUneditableReason(content, init, kind, hostFacts.units[kind]?.args ?? []);
     if (reason !== undefined) throw settingsRefusal(operation, `${path} ${reason}`);
     const args = parseServiceArgs(content, init) ?? [];
@@ -350,7 +354,6 @@ export async function readPlannedArguments(
     deadline: Deadline,
 ): Promise<readonly string[]> {
     const init = requireInitSystem(operation);
-    const path = unitPath(init, operation.kind);
-    const content = unit?.content ?? (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
+    const content = unit?.content ?? (await readUnit(operation, init, deadline)) ?? "";
     return parseServiceArgs(content, init) ?? [];
 }

@@ -2,7 +2,7 @@
 import type { Host, HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
-import { parseServiceArgs, unitPath } from "../../adapters/k0s/unit-file";
+import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
@@ -20,6 +20,7 @@ import { measureHostClock } from "../checks/preflight";
 import { findDesiredDropInProblems, findHostDropInProblems } from "../files/drop-ins";
 import type { HostContext } from "../operation";
 import { SERVICE_EXISTS_ERROR } from "../service/plan-reconfigure";
+import { readUnit } from "../service/read-unit";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { stagedBinaryPath } from "./binary";
@@ -179,8 +180,8 @@ export const validateSettings = stage(
         const stagedBinary = stagedBinaryPath(binary);
         if (init === "other" || !(await target.exists(stagedBinary, deadline)))
             return nothingToDo("no staged binary to run");
-        const unit = await target.readFile(unitPath(init, kind), deadline);
-        const args = unit && parseServiceArgs(unit.toString("utf8"), init);
+        const unit = await readUnit(operation, init, deadline);
+        const args = parseServiceArgs(unit ?? "", init);
         if (args === undefined) return nothingToDo("the service was not created by `k0s install`");
         // k0s 1.34 and 1.35 run with this flag, although their `k0s install` rejects it.
         const flags = args.slice(1).filter((flag) => splitFlag(flag).name !== "--ignore-pre-flight-checks");

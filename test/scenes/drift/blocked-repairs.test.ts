@@ -128,4 +128,28 @@ describeScenes("drift whose repair would be refused", __filename, [
             await scene.up(edit);
         },
     })),
+    ...Object.entries({ masked: "", missing: undefined }).map(([state, content]): SceneCase => ({
+        title: `a flag is edited on a joined worker whose service is ${state}, but not on an adopted one`,
+        start: { ...ONE, pools: { pool: "w1" } },
+        async play(scene) {
+            const pools = { pool: "w1 w2" };
+            const flags = { installFlags: ["--debug=true"] };
+            const breakService = (name: string): (() => void) =>
+                replaceFile(scene.sim.getHost(name), unitOf(scene.sim.getHost(name)).file, content);
+            await scene.up({ pools });
+            await scene.wait();
+
+            breakService("w2");
+            assert.equal(await scene.preview({ pools, per: { w2: flags } }), "");
+            assert.match(scene.log.join("\n"), /not checked: the k0s settings/);
+            await scene.up({ pools, per: { w2: flags } });
+
+            const undo = breakService("w1");
+            const edit = { pools, args: { pool: flags } };
+            for (const errors of [await scene.preview(edit), await scene.tryUp(edit)])
+                assert.match(errors, new RegExp(`k0sworker.service is ${state}[^]*Repair that on the host`));
+            undo();
+            await scene.up(edit);
+        },
+    })),
 ]);

@@ -12,7 +12,9 @@ export const FILE_SCRIPTS = {
         return args.lines("FILES").map((path) => {
             if (!files.exists(path)) return "absent";
             const content = files.read(path);
-            if (content === undefined) return `failed ${path} is not a regular file`;
+            // An empty service stands for a masked one, which is a link to /dev/null.
+            const isMask = path.endsWith(".service") && content?.length === 0;
+            if (content === undefined || isMask) return `failed ${path} is not a regular file`;
             if (content.length > limit) return `failed ${path} has ${content.length} bytes; at most ${limit} are read`;
             return `file ${content.length} ${content.toString("base64")}`;
         });
