@@ -256,6 +256,8 @@ export interface OperationRecord {
     readonly removing?: string;
     /** The operation removes the last controller, which destroys the cluster (safety.md 24). */
     readonly endsCluster?: boolean;
+    /** For a removal, and stored only in the marker: this record has replaced that of an unfinished join. */
+    readonly isJoinUnfinished?: true;
     /**
      * The settings that interrupted joins or reconfigurations may have applied. Stored only in the marker, which only
      * root can read.

@@ -47,7 +47,20 @@ export function joinInputsOf({ inputs }: HostContext): Pick<OperationRecord, "se
 /**
  * Records a removal. `host` is the same operation with access to the host, or undefined if the host is left untouched.
  */
-export const recordRemoval = stage(STAGE, COMMAND_SECONDS, writeOperationRecord);
+export const recordRemoval = stage(
+    STAGE,
+    COMMAND_SECONDS,
+    (operation: Operation, host: HostOperation | undefined, record: OperationRecord, deadline: Deadline) => {
+        const previous = host && ownershipMarkerOf(host.hostFacts)?.operation;
+        const isJoinUnfinished = previous?.kind === "add" || previous?.isJoinUnfinished === true;
+        return writeOperationRecord(
+            operation,
+            host,
+            { ...record, ...(isJoinUnfinished && { isJoinUnfinished }) },
+            deadline,
+        );
+    },
+);
 
 /**
  * Clears the record of a removal that was rolled back. The removal may have overwritten the marker's record of another
@@ -80,7 +93,7 @@ export const recordReconfigure = stage(
         writeOperationRecord(operation, operation, record, deadline),
 );
 
-/** Writes the record to the Lease, and then to the marker. Only the marker gets the settings and labels. */
+/** Writes the record to the Lease, and then to the marker. Only the marker gets the details of a join or of settings. */
 async function writeOperationRecord(
     operation: Operation,
     host: HostOperation | undefined,
@@ -89,7 +102,7 @@ async function writeOperationRecord(
 ): Promise<void> {
     // Throws if the user has pressed Ctrl-C. After this call, the operation completes despite Ctrl-C.
     beginChange(STAGE);
-    const { settings: _settings, labels: _labels, ...leaseRecord } = record;
+    const { settings: _settings, labels: _labels, isJoinUnfinished: _isJoinUnfinished, ...leaseRecord } = record;
     await operation.heldLock.record(leaseRecord);
     if (host !== undefined) await writeHostMarker(host, record, deadline);
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { OPERATION_ANNOTATION } from "../../../provider/lock/records";
 import { differences } from "../../world/engine/convergence";
-import { isEviction, isHostChange, isScript, type Matcher } from "../../world/engine/events";
+import { isCommandStart, isCordon, isEviction, isHostChange, isScript, type Matcher } from "../../world/engine/events";
 import { leftovers } from "../../world/engine/leftovers";
 import { markerText } from "../../world/engine/queries";
 import type { Scene, SceneStart } from "../../world/engine/scene";
@@ -463,6 +463,20 @@ describeScenes("a join that Pulumi has not stored", __filename, [
                 steps.filter(({ method }) => method === "update"),
                 [],
             );
+        },
+    })),
+    ...Object.entries({ w3: WITH_W3, c4: { cp: "c1 c2 c3 c4" } }).map(([name, edit]) => ({
+        title: `runs afterAdd once if ${name} is declared again after its removal was killed`,
+        start: PLAIN,
+        async play(scene: Scene) {
+            const program = { ...edit, per: { [name]: { hooks: { afterAdd: ["echo added"] } } } };
+            await killAt(scene, isStarted, program);
+            await killAt(scene, isCordon, {});
+            await scene.up(program);
+            await scene.up({ ...program, all: { labels: { zone: "a" } } });
+            assert.equal(scene.sim.events.filter(isCommandStart("echo added", name)).length, 1);
+            assert.deepEqual(scene.erased, []);
+            await assertCluster(scene, `c1 c2 c3 w1 w2 ${name}`);
         },
     })),
 ]);
