@@ -2,7 +2,8 @@ import { ApiError, CommandError, ConnectionError, LocalFileError, MkeError } fro
 
 /**
  * Adds a general next step to an error that has neither advice nor a runbook section. Adapters do not know what their
- * callers will advise, so this is called last, where an error is about to be shown.
+ * callers will advise, so this is called last, where an error is about to be shown. A caller whose advice is only an
+ * alternative, such as keeping a node, calls it before adding that advice.
  */
 export function withNextStep<T>(error: T): T {
     if (!(error instanceof MkeError) || error.topic !== undefined || error.diagnosis.advice !== undefined) return error;

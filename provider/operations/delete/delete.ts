@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
+import { withNextStep } from "../../basics/next-step";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
@@ -90,7 +91,7 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     if (hasChanged && progress.isBackInService !== true)
         advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
-    return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
+    return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(advice.join(" "));
 }
 
 function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover): unknown {

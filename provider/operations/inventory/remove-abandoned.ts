@@ -1,6 +1,7 @@
 /** Removes one abandoned join, as Pulumi's delete would have if the node had been stored (safety.md 41). */
 import { bestEffort } from "../../basics/best-effort";
 import { MkeError } from "../../basics/errors";
+import { withNextStep } from "../../basics/next-step";
 import {
     decideAbandonedRemoval,
     type ForgetJoinPlan,
@@ -51,7 +52,7 @@ export async function removeAbandonedJoin(
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
         const advice = `This is ${describeUnstoredJoin(join)}. The program does not declare it, so it must leave. ${redeclareAdvice(join)}`;
-        throw error.withAddedAdvice(advice);
+        throw withNextStep(error).withAddedAdvice(advice);
     }
 }
 
