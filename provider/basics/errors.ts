@@ -146,6 +146,9 @@ export class ConnectionError extends MkeError {
     }
 }
 
+/** A running controller lacks a file with the credentials for its API server or etcd. */
+export class MissingCredentialsError extends ConnectionError {}
+
 /** The host's key does not match `hostKey`. This is never retried or bypassed. */
 export class HostKeyError extends ConnectionError {
     constructor(details: ErrorDetails) {

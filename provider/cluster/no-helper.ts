@@ -7,7 +7,14 @@
  */
 import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
-import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
+import {
+    ConnectionError,
+    MissingCredentialsError,
+    MkeError,
+    reasonOf,
+    RefusedError,
+    TimeoutError,
+} from "../basics/errors";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
@@ -42,10 +49,7 @@ export class LoneControllerError extends RefusedError {
             stage: FIND_HELPER_STAGE,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
-            advice:
-                cause instanceof InvalidYaml
-                    ? cause.advice
-                    : (certificateValidityAdvice(reasonOf(cause)) ?? START_SOLE_CONTROLLER_ADVICE),
+            advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
             topic: "lone-controller",
             cause,
         });
@@ -91,7 +95,7 @@ export interface SkippedCandidate extends ControllerState {
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly storageError?: UnsupportedStorageError;
-    readonly yamlError?: InvalidYaml;
+    readonly repairAdvice?: string | undefined;
 }
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
@@ -118,8 +122,14 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         hasTimedOut: error instanceof TimeoutError,
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
-        ...(error instanceof InvalidYaml && { yamlError: error }),
+        repairAdvice: repairAdviceOf(error),
     };
+}
+
+/** Undefined unless k0s runs, and only a file keeps the controller from being used. */
+export function repairAdviceOf(error: unknown): string | undefined {
+    if (error instanceof InvalidYaml) return error.advice;
+    return error instanceof MissingCredentialsError ? error.diagnosis.advice : undefined;
 }
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {
@@ -164,11 +174,8 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     const mayBeOutage = !hasNoController && certificateValidityAdvice(output) === undefined;
     const outage = mayBeOutage ? describeOutage(possibleMembers) : undefined;
 
-    const yamlError = reportedCandidates.find((candidate) => candidate.yamlError !== undefined)?.yamlError;
-
     let advice: string;
     if (isNewCluster) advice = missingClusterAdvice(context);
-    else if (yamlError !== undefined) advice = yamlError.advice;
     else if (hasNoController) advice = CONTROLLERS_CHANGED_ADVICE;
     else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
 
@@ -226,6 +233,9 @@ function otherControllerAdvice(
     { target, mayBeLastController, isClusterKnown }: SearchContext,
     candidates: readonly SkippedCandidate[],
 ): string {
+    // One usable controller is enough.
+    const repairable = candidates.find(({ repairAdvice }) => repairAdvice !== undefined);
+    if (repairable?.repairAdvice !== undefined) return `For ${repairable.host}: ${repairable.repairAdvice}`;
     const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
     return (
         "Name a running controller of this cluster in `cluster.controllers`" +

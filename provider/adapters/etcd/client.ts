@@ -1,6 +1,6 @@
 import type { Etcd3, IOptions } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
-import { ConnectionError, MkeError } from "../../basics/errors";
+import { MissingCredentialsError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
 import { classifyEtcdError, isCompacted, isMemberNotFound } from "./errors";
@@ -53,7 +53,7 @@ export async function readEtcdCredentials(
         const path = `${dataDir}/pki/${name}`;
         const content = await host.readFile(path, deadline);
         if (content !== undefined) return content;
-        throw new ConnectionError({
+        throw new MissingCredentialsError({
             stage: "reading the etcd credentials",
             host: host.address,
             what: `${path} does not exist`,

@@ -1,8 +1,7 @@
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { reasonOf, RefusedError } from "../../basics/errors";
-import { InvalidYaml } from "../../cluster/controller";
-import { LoneControllerError } from "../../cluster/no-helper";
+import { LoneControllerError, repairAdviceOf } from "../../cluster/no-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
@@ -30,8 +29,7 @@ export async function recoverLoneController<T>(
     error: LoneControllerError,
     abandon: AbandonClusterHandler<T> | undefined,
 ): Promise<RoundOutcome<T>> {
-    // k0s is running, and would not survive a restart.
-    if (error.cause instanceof InvalidYaml) throw error;
+    if (repairAdviceOf(error.cause) !== undefined) throw error;
     const target = openTarget(node);
     const host = await probeTarget(target, node);
     const plan = planLoneStart(host, storedController);

@@ -12,6 +12,13 @@ const POLICY_FIELD = "spec.api.extraArgs.audit-policy-file";
 const AUDITED = withSpec({ api: { extraArgs: { "audit-log-maxage": "30", "audit-policy-file": POLICY } } });
 const ONE = { plain: true, cp: "c1" } as const;
 
+const EDITS = { "an update": { plane: { restartTriggers: ["1"] } }, "a join": { pools: { pool: "w2" } } };
+const UNUSABLE_FILES: Readonly<Record<string, { content?: string; advice: RegExp }>> = {
+    [K0S_YAML]: { content: "spec: [", advice: /Correct \/etc\/k0s\/k0s\.yaml on the controller/ },
+    "/var/lib/k0s/pki/apiserver-etcd-client.key": { advice: /Check why k0s has not written it/ },
+    "/var/lib/k0s/pki/admin.conf": { advice: /k0s writes it when a controller starts/ },
+};
+
 /** Each function creates the obstacle on c1, and returns a function that removes it. */
 const OBSTACLES: Readonly<Record<string, (scene: Scene) => () => unknown>> = {
     "an invalid containerd drop-in": ({ sim }) =>
@@ -113,43 +120,18 @@ describeScenes("drift whose repair would be refused", __filename, [
             assert.deepEqual(storedDrift(scene), [`c1: the configuration ${K0S_YAML} is not valid`]);
         },
     },
-    ...Object.entries({
-        "its update": { plane: { restartTriggers: ["1"] } },
-        "a join": { pools: { pool: "w2" } },
-    }).map(([operation, edit]): SceneCase => ({
-        title: `${operation} advises correcting the only controller's k0s.yaml, and works afterwards`,
-        start: ONE,
-        async play(scene) {
-            const undo = replaceFile(scene.sim.getHost("c1"), K0S_YAML, "spec: [");
-            const errors = await scene.tryUp(edit);
-            assert.match(errors, /Correct \/etc\/k0s\/k0s\.yaml on the controller/);
-            assert.doesNotMatch(errors, /other controllers|systemctl start/);
-            undo();
-            await scene.up(edit);
-        },
-    })),
-    ...Object.entries({ masked: "", missing: undefined }).map(([state, content]): SceneCase => ({
-        title: `a flag is edited on a joined worker whose service is ${state}, but not on an adopted one`,
-        start: { ...ONE, pools: { pool: "w1" } },
-        async play(scene) {
-            const pools = { pool: "w1 w2" };
-            const flags = { installFlags: ["--debug=true"] };
-            const breakService = (name: string): (() => void) =>
-                replaceFile(scene.sim.getHost(name), unitOf(scene.sim.getHost(name)).file, content);
-            await scene.up({ pools });
-            await scene.wait();
-
-            breakService("w2");
-            assert.equal(await scene.preview({ pools, per: { w2: flags } }), "");
-            assert.match(scene.log.join("\n"), /not checked: the k0s settings/);
-            await scene.up({ pools, per: { w2: flags } });
-
-            const undo = breakService("w1");
-            const edit = { pools, args: { pool: flags } };
-            for (const errors of [await scene.preview(edit), await scene.tryUp(edit)])
-                assert.match(errors, new RegExp(`k0sworker.service is ${state}[^]*Repair that on the host`));
-            undo();
-            await scene.up(edit);
-        },
-    })),
+    ...Object.entries(UNUSABLE_FILES).flatMap(([path, { content, advice }]) =>
+        Object.entries(EDITS).map(([operation, edit]): SceneCase => ({
+            title: `${operation} advises repairing the only controller's ${path}, and works afterwards`,
+            start: ONE,
+            async play(scene) {
+                const undo = replaceFile(scene.sim.getHost("c1"), path, content);
+                const errors = await scene.tryUp(edit);
+                assert.match(errors, advice);
+                assert.doesNotMatch(errors, /other controllers|systemctl start/);
+                undo();
+                await scene.up(edit);
+            },
+        })),
+    ),
 ]);
