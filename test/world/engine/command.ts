@@ -24,6 +24,12 @@ export interface UpOptions {
     readonly targets?: readonly string[];
     /** As `--exclude`. */
     readonly excludes?: readonly string[];
+    /** As `--refresh`: the same provider process first refreshes the state. */
+    readonly refresh?: true;
+    /** As `refresh --preview-only`. */
+    readonly previewOnly?: true;
+    /** As `--expect-no-changes`. The error names the changed resources. */
+    readonly expectNoChanges?: true;
     /** As `--replace`. */
     readonly replaces?: readonly string[];
     /** The provider cannot read the CLI's arguments, as on Windows. */
@@ -48,6 +54,8 @@ export interface UpOptions {
 export class Command {
     readonly process: ProviderProcess;
     readonly outcomes: Outcome[] = [];
+    /** The resources that a refresh shows as updated or deleted. */
+    readonly drifted: string[] = [];
     /** Resolves when the command is killed. */
     readonly killed: Promise<void>;
     isKilled = false;
@@ -80,11 +88,14 @@ export class Command {
         return targets?.includes(name) ?? !excludes.includes(name);
     }
 
-    showArguments(subcommand: "up" | "preview" | "destroy"): void {
+    showArguments(subcommand: "up" | "preview" | "refresh" | "destroy"): void {
         const { targets = [], excludes = [], hidesArguments = false } = this.options;
         const flags = this.options.flags ?? [
             ...targets.map((name) => `--target=**::${name}`),
             ...excludes.map((name) => `--exclude=**::${name}`),
+            ...(this.options.refresh ? ["--refresh"] : []),
+            ...(this.options.previewOnly ? ["--preview-only"] : []),
+            ...(this.options.expectNoChanges ? ["--expect-no-changes"] : []),
         ];
         if (!hidesArguments) this.process.setEngineArguments([subcommand, ...flags]);
     }
@@ -97,6 +108,15 @@ export class Command {
         const result = this.latestPlanning.then(() => (this.isAborted ? undefined : plan()));
         this.latestPlanning = result;
         return result;
+    }
+
+    /** Under `--refresh`, Pulumi counts only the steps that follow the refresh. */
+    failIfChanged(): void {
+        const steps = this.outcomes.filter(({ method }) => method !== "read").map(({ node }) => node);
+        const changed = [...new Set(this.options.refresh ? steps : [...steps, ...this.drifted])].sort();
+        if (changed.length === 0 || this.failures.length > 0) return;
+        const error = new Error(`no changes were expected: ${changed.join(", ")}`);
+        this.outcomes.push({ node: "pulumi", method: "diff", error });
     }
 
     get failures(): Outcome[] {

@@ -74,6 +74,7 @@ export class Stack {
     up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             command.showArguments(program.size === 0 ? "destroy" : "up");
+            if (options.refresh) await this.refreshEach(command);
             const snapshot = this.resources();
             await this.planEach(command, program, (name, plan) => this.apply(command, name, plan));
             // The hidden input `intent` carries the manifest, the list of all nodes that the program declares. If nodes
@@ -92,8 +93,9 @@ export class Stack {
      * are the planned steps. The program must have run in the phase "preview".
      */
     preview(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
-        return this.run(async (command) => {
+        const listSteps = async (command: Command): Promise<void> => {
             command.showArguments("preview");
+            if (options.refresh) await this.refreshEach(command);
             const list = (node: string, method: Outcome["method"]): void =>
                 void command.outcomes.push({ node, method, error: undefined });
             await this.planEach(command, program, (name, { action }) => {
@@ -104,7 +106,8 @@ export class Stack {
             });
             if (command.isAborted || options.programError !== undefined) return;
             for (const [name] of this.obsoleteResources(program)) if (command.isTargeted(name)) list(name, "delete");
-        }, options);
+        };
+        return this.run((command) => this.withoutSaving(() => listSteps(command)), options);
     }
 
     /**
@@ -122,15 +125,11 @@ export class Stack {
         });
     }
 
-    refresh(options?: UpOptions): Promise<readonly Outcome[]> {
+    refresh(options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const read = ([node, stored]: NamedResource): Promise<boolean> =>
-                this.runStep(command, { node, method: "read", before: stored }, async () => {
-                    const { id, props } = await providerOf(command, node, stored.outs).read(stored.id, stored.outs);
-                    return id === undefined || props === undefined ? undefined : { ...stored, id, outs: props };
-                });
-            const existing = this.resources().filter(([, stored]) => stored.isPendingReplacement !== true);
-            await Promise.all(this.inCallOrder(existing).map(read));
+            command.showArguments("refresh");
+            if (options.previewOnly) await this.withoutSaving(() => this.refreshEach(command));
+            else await this.refreshEach(command);
         }, options);
     }
 
@@ -165,7 +164,33 @@ export class Stack {
         this.isUpToDate = false;
         command.process.serveStackExport(() => (options.failsExport ? undefined : this.export()));
         await Promise.race([action(command), command.killed]);
+        if (options.expectNoChanges) command.failIfChanged();
         return command.outcomes;
+    }
+
+    /** Each `read` is followed by a `diff` with the stored inputs and no `check`. Only that `diff` makes it a change. */
+    private async refreshEach(command: Command): Promise<void> {
+        const read = ([node, stored]: NamedResource): Promise<boolean> =>
+            this.runStep(command, { node, method: "read", before: stored }, async () => {
+                const provider = providerOf(command, node, stored.outs);
+                const { id, props } = await provider.read(stored.id, stored.outs);
+                const isGone = id === undefined || props === undefined;
+                if (isGone || (await provider.diff(id, props, stored.inputs)).changes) command.drifted.push(node);
+                return isGone ? undefined : { ...stored, id, outs: props };
+            });
+        const existing = this.resources().filter(
+            ([name, stored]) => stored.isPendingReplacement !== true && command.isTargeted(name),
+        );
+        await Promise.all(this.inCallOrder(existing).map(read));
+    }
+
+    private async withoutSaving(action: () => Promise<void>): Promise<void> {
+        const [state, replaced] = [[...this.state], [...this.replaced]];
+        await action();
+        this.state.clear();
+        this.replaced.clear();
+        for (const [name, stored] of state) this.state.set(name, stored);
+        for (const [stored, name] of replaced) this.replaced.set(stored, name);
     }
 
     private export(): string {
