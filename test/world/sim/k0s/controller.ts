@@ -1,4 +1,5 @@
 /** A simulated `k0s controller` process: bootstrap, join, restart and leave. */
+import { etcdQuotaOf } from "../../../../provider/adapters/k0s/etcd-quota";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
 import { canonicalAddress, PORTS } from "../model/address";
 import { EtcdError, type EtcdMember, type EtcdProcess, GRPC } from "../model/etcd";
@@ -38,6 +39,10 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     get alive(): boolean {
         return this.isEtcdRunning && this.host.powered && !this.host.etcdHung;
+    }
+
+    get quota(): number {
+        return etcdQuotaOf(this.config.raw);
     }
 
     /** Only a voter with a running API server can become the k0s leader, which reconciles EtcdMembers (leader.ts). */

@@ -17,11 +17,20 @@ export interface EtcdMember {
 export interface EtcdProcess {
     /** True if the machine is powered on and the process is not hung. */
     readonly alive: boolean;
+    /** The `quota-backend-bytes` with which the process started. */
+    readonly quota: number;
     reaches(peer: EtcdProcess): boolean;
 }
 
 /** The gRPC status codes that the simulated etcd returns. */
-export const GRPC = { unknown: 2, notFound: 5, failedPrecondition: 9, unimplemented: 12, unavailable: 14 } as const;
+export const GRPC = {
+    unknown: 2,
+    notFound: 5,
+    resourceExhausted: 8,
+    failedPrecondition: 9,
+    unimplemented: 12,
+    unavailable: 14,
+} as const;
 
 /** The text of the event that is logged when a cluster loses its quorum. */
 export const NO_QUORUM = "etcd has no quorum";
@@ -105,6 +114,20 @@ export class EtcdCluster {
         if (!this.hasQuorum(memberId)) throw new EtcdError(GRPC.unavailable, "request timed out");
     }
 
+    /** Rejects a put while any member has a NOSPACE alarm. The alarm outlasts restarts; reads and deletes still work. */
+    requireSpace(): void {
+        this.checkQuotas();
+        if (this.alarms.some(({ alarm }) => alarm === "NOSPACE"))
+            throw new EtcdError(GRPC.resourceExhausted, "mvcc: database space exceeded");
+    }
+
+    /** Each member applies every write, so one member with a small quota is enough. */
+    private checkQuotas(): void {
+        for (const [memberId, { alive, quota }] of this.processes)
+            if (alive && this.dbSize > quota && this.alarms.length === 0)
+                this.alarms = [{ memberId, alarm: "NOSPACE" }];
+    }
+
     /** Creates the first member of a new cluster. */
     bootstrap(name: string, peerAddress: string): EtcdMember {
         const member = this.insert({ name, peerAddress, learner: false });
@@ -127,6 +150,8 @@ export class EtcdCluster {
         const member = this.membersById.get(id);
         if (member === undefined) throw new Error(`member ${id} was removed`);
         this.processes.set(id, process);
+        // A real cluster renews a Lease every few seconds.
+        this.checkQuotas();
         if (member.name !== name) {
             member.name = name;
             this.onMemberChanged(member);

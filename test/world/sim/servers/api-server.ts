@@ -13,6 +13,7 @@ import { HttpsServer } from "./https-server";
 import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
+import { requireAccepted } from "./request-settings";
 import { memoized } from "../model/memoized";
 
 /** These fields are stored in simulated time. Responses convert them, because clients compare them with real clocks. */
@@ -85,6 +86,7 @@ export class ApiServers {
         try {
             cluster.beforeRequest?.(request.method);
             await this.waitForEtcd(daemon);
+            requireAccepted(daemon, request);
             if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
             return this.world().runAtomically(() => this.serve(daemon.host, cluster, request));
         } catch (error) {

@@ -91,6 +91,7 @@ const KV: Service = {
         const { etcdValues, store } = receiver.cluster;
         const revisionOf = (key: Buffer) => etcdValues.get(key.toString())?.revision ?? 0;
         return commitWrite(receiver, `Txn ${compare.map(({ key }) => key.toString()).join(" ")}`, () => {
+            if (success.length > 0) receiver.etcd.requireSpace();
             const succeeded = compare.every(({ key, mod_revision }) => revisionOf(key) === Number(mod_revision));
             if (!succeeded) return { succeeded };
             for (const { request_put: put } of success) {
