@@ -120,6 +120,8 @@ export class Trial {
         const { checker } = this;
         const disruptionsBefore = checker.faults.disruptions;
         this.note(title);
+        // A command such as `restore` does not go through the stack.
+        this.stack.isUpToDate = false;
         checker.notify((invariant) => invariant.beforeCommand?.());
         const outcomes = await this.withinLimit(run());
         if (outcomes === undefined) return [];

@@ -38,12 +38,15 @@ export class EventLog {
     readonly all: SimEvent[] = [];
     /** Called for each new event. */
     listener: ((event: SimEvent) => void) | undefined;
+    /** Called before `listener`, which tests replace, and which may change the simulation. */
+    auditor: ((event: SimEvent) => void) | undefined;
 
     constructor(private readonly clock: SimClock) {}
 
     add(kind: SimEvent["kind"], detail: string, fields: Pick<SimEvent, "host" | "values"> = {}): void {
         const event = { time: this.clock.now, kind, detail, ...fields };
         this.all.push(event);
+        this.auditor?.(event);
         this.listener?.(event);
     }
 

@@ -146,7 +146,7 @@ export class Network {
         return openRoutes[index] ?? REFUSED;
     }
 
-    private resolve(name: string): SimHost | undefined {
+    resolve(name: string): SimHost | undefined {
         const [address = name] = this.dnsRecords.get(name) ?? [];
         return this.machines.get(canonicalAddress(address)) ?? this.findByHostName(name);
     }

@@ -26,7 +26,11 @@ export class Bastion {
     /** While true, the bastion rejects every login. */
     private isBlocked = false;
 
-    private constructor(world: SimWorld, hostKey: string, userKey: ParsedKey) {
+    private constructor(
+        readonly world: SimWorld,
+        hostKey: string,
+        userKey: ParsedKey,
+    ) {
         this.sshd = {
             hostKey: parseKey(hostKey),
             userKey,

@@ -125,7 +125,5 @@ async function restore(trial: Trial, request: RestoreRequest, { killAtChange = I
         provider.restore({ ...args, passphrase: undefined }, () => undefined).then(() => finish(), finish);
     };
     const title = onlyPlans ? `plan a restore on ${target}` : `restore on ${target}, killed at change ${killAtChange}`;
-    // The latest command is now this one, which stores nothing in the stack.
-    trial.stack.isUpToDate = false;
     return trial.runCommand(title, () => new Promise(run));
 }
