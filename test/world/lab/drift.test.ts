@@ -101,6 +101,8 @@ describeOnOwnLab("drift on real k0s", { controllers: CLUSTER.controllers }, (lab
         await up();
         await runOn(w2, `${BINARY} version`);
         for (const controller of CLUSTER.controllers) await runOn(controller, `mv /root/k0s ${BINARY}`);
+        await lab().saveProgram(PROGRAM);
+        await up();
         await assertCluster(CLUSTER);
     });
 
