@@ -10,7 +10,7 @@ import { uncordonNode } from "../effects/cordon";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { runAfterAdd, runAfterStart } from "../stages/hooks";
+import { runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { chartEditsOfJoiner, protectReleases } from "../stages/service/helm-takeovers";
@@ -28,10 +28,10 @@ import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stage
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { prepareJoiningHost, runJoinChecks } from "./join-checks";
-import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
+import { labelSelinux } from "../stages/files/label-selinux";
 import { setFileOwners, syncConfiguration } from "../stages/files/sync-configuration";
-import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import { syncRegistry } from "../stages/mke/sync-registry";
+import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { deleteStaleEtcdMember } from "../stages/membership/delete-objects";
@@ -145,11 +145,7 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     uncordonNode,
     step(verifyMembership, { added: memberId }),
     step(registerWithMke, { membershipChanged: true }),
-    relabelSelinux,
-    installEtcdMaintenance,
-    step(backUpAfter, "add"),
-    runAfterStart,
-    runAfterAdd,
+    finishHostSetup(step(backUpAfter, "add"), runAfterStart),
     // If this node replaces a drained node, wait until the evicted workloads have recovered.
     awaitWorkloadsAfterJoin,
     requireLockHeld,

@@ -1,5 +1,5 @@
 import { uncordonNode } from "../effects/cordon";
-import { runAfterAdd, runAfterStart } from "../stages/hooks";
+import { runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
@@ -12,8 +12,9 @@ import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { prepareJoiningHost, runJoinChecks } from "./join-checks";
-import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
+import { labelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
+import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
@@ -48,10 +49,7 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
 ]);
 
 const finishJoin = pipeline<HostOperation>(() => [
-    relabelSelinux,
-    step(registerWithMke, { membershipChanged: false }),
-    runAfterStart,
-    runAfterAdd,
+    finishHostSetup(step(registerWithMke, { membershipChanged: false }), runAfterStart),
     awaitWorkloadsAfterJoin,
     requireLockHeld,
     markJoined,

@@ -16,9 +16,7 @@ import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
 import { settleEffects } from "../effects";
 import { findMemberByAddress } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
-import { relabelSelinux } from "../stages/files/label-selinux";
 import { takeBaseline } from "../stages/health/baseline";
-import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
@@ -26,9 +24,10 @@ import { startService } from "../stages/service/install-service";
 import { repairNextStart } from "../stages/service/repair-next-start";
 import { requireStillStartable } from "../stages/service/require-startable";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
+import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
-import { runAfterAdd, runAfterUpgrade } from "../stages/hooks";
+import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
 import { waitForNodeAndProcesses } from "./restart";
 import { returnToService, releaseRolloutTurn } from "./return-to-service";
@@ -75,11 +74,7 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
  */
 export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     // The program has taken back a node whose removal began before its join had run these last steps.
-    ownershipMarkerOf(operation.hostFacts)?.operation?.isJoinUnfinished === true && [
-        relabelSelinux,
-        operation.kind === "controller" && installEtcdMaintenance,
-        runAfterAdd,
-    ],
+    ownershipMarkerOf(operation.hostFacts)?.operation?.isJoinUnfinished === true && finishHostSetup(),
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
     step(registerWithMke, { membershipChanged: isInterruptedJoin(operation) }),
 ]);
