@@ -19,22 +19,24 @@ import {
 } from "../adapters/etcd/client";
 import type { Etcd } from "../adapters/etcd";
 import type { Host, HostView } from "../adapters/host";
-import { inheritableConfig } from "../adapters/k0s/config";
-import { CONFIG_PATH, DEFAULT_K0S_PATH } from "../adapters/k0s/paths";
-import { parseK0sYaml, tryParseK0sYaml } from "../adapters/k0s/yaml";
+import { CONFIG_PATH } from "../adapters/k0s/paths";
 import type { Kube } from "../adapters/kube";
 import { loadKubeLibrary } from "../adapters/kube/apis";
 import { type KubeOptions, openKube } from "../adapters/kube/client";
 import { type AdminConf, type KubeCredentials, readKubeCredentials } from "../adapters/kube/credentials";
 import { resolveLocalApiServer, RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
-import { registeredNodeName } from "../model/host";
+import { type HostFacts, registeredNodeName } from "../model/host";
 import type { HelperFacts } from "../model/cluster";
-import type { HostFacts } from "../model/host";
 import { caFingerprint } from "../adapters/host/probe";
+import { readConfig, readYaml, type RuntimeConfig } from "./config-files";
+import { serviceCommandOf } from "./helper-binary";
 import { requireK0sManagedEtcd } from "./storage";
+import { K0sUnresponsive, NeverJoined, NoLeader, NotInstalled, UnusableHelper } from "./unusable-helper";
 
-const CONFIG_FLAG = /^(--config|-c)(=|$)/;
+export { namesConfig, readYaml, type RuntimeConfig, tryReadYaml } from "./config-files";
+export { InvalidYaml } from "./unusable-helper";
+
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
 const ETCD_ERROR_WAIT = 1000;
 
@@ -68,6 +70,8 @@ export interface ClusterConnection {
      * certificate, because all members share a CA. `timeout`: milliseconds per call. The caller must close it.
      */
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
+    /** The helper's `k0sPath` as of now. Call it just before each use of the binary. */
+    locateBinary(deadline: Deadline): Promise<string>;
     /** Call after a failure. Read-only operations reuse a recent inspection of the helper; this forces a new one. */
     invalidateCache(): void;
     /** Releases the helper's shared clients, which close soon after their last user has released them. */
@@ -90,63 +94,10 @@ const realClients: ControllerClientFactory = {
     load: () => Promise.all([loadEtcd(), loadKubeLibrary()]),
 };
 
-/** The host cannot be the helper. The message gives the reason. */
-export class UnusableHelper extends Error {}
-
-/** The controller serves a different cluster than the requested one. */
-export class CandidateInOtherCluster extends UnusableHelper {}
-
-/** The controller has the cluster ID that the program or the state expects, but another CA. */
-export class CandidateWithOtherCa extends CandidateInOtherCluster {}
-
-/**
- * The candidate gives no evidence that a cluster exists. Either it belongs to no cluster, or it was skipped because it
- * is the host that the operation changes. Callers use this to tell a missing cluster from an unreachable cluster.
- */
-export class NoEvidenceOfCluster extends UnusableHelper {}
-
-/** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
-export class NeverJoined extends UnusableHelper {}
-
-/** The host has cluster data, but k0s does not respond. */
-export class K0sUnresponsive extends UnusableHelper {}
-
-/** The controller's etcd responds, but has no leader. */
-export class NoLeader extends UnusableHelper {
-    /** `peerUrls`: one for each voter that this member knows. */
-    constructor(readonly peerUrls: readonly string[]) {
-        super("its etcd has no leader");
-    }
-}
-
-/** The host has no controller service, for example because it has yet to join. */
-export class NotInstalled extends NoEvidenceOfCluster {}
-
-/** A configuration file of the controller cannot be parsed. k0s may be running. */
-export class InvalidYaml extends UnusableHelper {
-    constructor(readonly path: string) {
-        super(`its ${path} is not YAML`);
-    }
-
-    get advice(): string {
-        const source = this.path === RUNTIME_CONFIG ? "" : ` ${RUNTIME_CONFIG} has the running configuration.`;
-        return `Correct ${this.path} on the controller, then run again. Do not restart k0s before that.${source}`;
-    }
-}
-
-/** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */
-export interface RuntimeConfig {
-    readonly spec?: {
-        /** The effective configuration. */
-        readonly nodeConfig?: unknown;
-        readonly k0sVars?: { readonly StartupConfigPath?: string };
-    };
-}
-
 /** A controller's API and etcd clients, shared by all operations that use it as their helper. */
 export interface OpenController extends Omit<
     ClusterConnection,
-    keyof ControllerDescription | "invalidateCache" | "close"
+    keyof ControllerDescription | "locateBinary" | "invalidateCache" | "close"
 > {
     readonly caFingerprint: string;
     /**
@@ -306,29 +257,6 @@ export async function describeController(
 /** Identifies a controller's cluster and its etcd member. */
 export type ControllerIdentity = Pick<HelperFacts, "clusterId" | "memberId" | "etcdClusterId">;
 
-/** The binary and arguments of the controller's service. */
-function serviceCommandOf(facts: HostFacts, runningVersion: string): Pick<HelperFacts, "k0sPath" | "args"> {
-    const [binaryPath = facts.binary?.path ?? "k0s", ...args] = facts.units.controller?.args ?? [];
-    const { pid, version = runningVersion, faults = [] } = facts.nextStart ?? {};
-    const isOtherFile = version !== runningVersion || faults.some(({ kind }) => kind === "binary-missing");
-    // An upgrade is about to end the process.
-    const usesProcess = isOtherFile && pid !== undefined && facts.marker?.operation?.kind !== "upgrade";
-    return { k0sPath: usesProcess ? `/proc/${pid}/exe` : binaryPath, args };
-}
-
-/**
- * The helper's `k0sPath` as of now. A path in /proc ends with its process, and a worker's operation does not keep the
- * helper from restarting.
- */
-export async function locateHelperBinary(
-    { helperController, helperControllerFacts: { k0sPath, k0sVersion, dataDir } }: ClusterConnection,
-    deadline: Deadline,
-): Promise<string> {
-    if (!k0sPath.startsWith("/proc/")) return k0sPath;
-    const facts = await helperController.probe({ dataDir, k0sPath: DEFAULT_K0S_PATH }, deadline);
-    return serviceCommandOf(facts, k0sVersion).k0sPath;
-}
-
 /** Returns k0s's status if k0s responds and is a controller. Otherwise throws the reason. */
 function requireControllerStatus({
     status,
@@ -374,43 +302,4 @@ async function requireVoterStatus(etcd: Etcd): ReturnType<Etcd["status"]> {
     const { members } = await etcd.members({ linearizable: false }).catch(() => ({ members: [] }));
     const voters = members.filter(({ learner }) => !learner);
     throw new NoLeader(voters.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)));
-}
-
-/**
- * Reads the k0s.yaml that k0s was started with. If the file is missing and no `--config` flag names it, it counts as
- * empty, because k0s then uses its defaults (k0s 1.36.3, cfgvars.go).
- */
-async function readConfig(
-    runtimeConfig: RuntimeConfig | undefined,
-    args: readonly string[],
-    read: (path: string) => Promise<unknown>,
-): Promise<Pick<ClusterConnection, "config" | "missingConfigPath">> {
-    const effectiveConfig = runtimeConfig?.spec?.nodeConfig;
-    const path = runtimeConfig?.spec?.k0sVars?.StartupConfigPath;
-    if (path === undefined || !path.startsWith("/")) return { config: effectiveConfig };
-    const startupConfig = await read(path);
-    const isExplicitPath = path !== CONFIG_PATH || namesConfig(args);
-    if (startupConfig === undefined && isExplicitPath) return { config: effectiveConfig, missingConfigPath: path };
-    return { config: inheritableConfig(startupConfig ?? {}, effectiveConfig) };
-}
-
-export function namesConfig(args: readonly string[]): boolean {
-    return args.some((arg) => CONFIG_FLAG.test(arg));
-}
-
-/** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */
-export async function readYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
-    const content = await host.readFile(path, deadline);
-    if (content === undefined) return undefined;
-    try {
-        return parseK0sYaml(content.toString("utf8"));
-    } catch {
-        throw new InvalidYaml(path);
-    }
-}
-
-/** Undefined if the file is missing or is not YAML, which the probe reports. */
-export async function tryReadYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
-    const content = await host.readFile(path, deadline);
-    return content && tryParseK0sYaml(content.toString("utf8"));
 }

@@ -6,7 +6,6 @@
  * - The "pins" are the cluster ID and CA fingerprint that the helper must have.
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
-import { DEFAULT_K0S_PATH } from "../adapters/k0s/paths";
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
 import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
@@ -14,19 +13,14 @@ import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import { parseLostHosts } from "../model/recovery/lost-hosts";
 import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
-import {
-    type ClusterConnection,
-    type ControllerClientFactory,
-    NoEvidenceOfCluster,
-    CandidateWithOtherCa,
-    CandidateInOtherCluster,
-} from "./controller";
+import type { ClusterConnection, ControllerClientFactory } from "./controller";
+import { NoEvidenceOfCluster, CandidateWithOtherCa, CandidateInOtherCluster } from "./unusable-helper";
 import { connectToFirstUsable, type CandidateResult } from "./first-usable";
 import { failFastIfHostLost } from "./lost-hosts";
 import { type SkippedCandidate, toSkippedCandidate } from "./no-helper";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
 import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
-import { DATA_DIR } from "../model/machine/flags";
+import { DATA_DIR, DEFAULT_K0S_PATH } from "../model/machine/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_TIMEOUT = 20_000;

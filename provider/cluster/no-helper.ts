@@ -28,7 +28,7 @@ import {
     NotInstalled,
     CandidateWithOtherCa,
     K0sUnresponsive,
-} from "./controller";
+} from "./unusable-helper";
 import { LostHostError } from "./lost-hosts";
 import { type ControllerCondition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";

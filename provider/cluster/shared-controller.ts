@@ -26,8 +26,9 @@ import {
     readControllerIdentity,
     openController,
     prefetchControllerFiles,
-    UnusableHelper,
 } from "./controller";
+import { UnusableHelper } from "./unusable-helper";
+import { locateBinary } from "./helper-binary";
 import type { HostFacts } from "../model/host";
 import { SharedClients } from "./shared-clients";
 
@@ -134,6 +135,7 @@ class SharedController {
             ...description,
             kubeAt: (address, timeout) => sharedClients.controller.kubeAt(address, timeout),
             etcdAt: (host, timeout) => sharedClients.controller.etcdAt(host, timeout),
+            locateBinary: (deadline) => locateBinary(helperController, description.helperControllerFacts, deadline),
             // `acquire` takes a reference to the clients, and returns the function that releases the reference.
             close: sharedClients.acquire(),
         };

@@ -4,7 +4,9 @@ import { RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
 import { usesDynamicConfig } from "../model/machine/flags";
-import { readYaml, type RuntimeConfig, UnusableHelper, type ClusterConnection } from "./controller";
+import { readYaml, type RuntimeConfig } from "./config-files";
+import type { ClusterConnection } from "./controller";
+import { UnusableHelper } from "./unusable-helper";
 
 /**
  * Reads the k0s.yaml that a controller will load at its next start. If that file is missing, returns the configuration

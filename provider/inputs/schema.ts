@@ -47,12 +47,12 @@ import {
     validateVariableName,
     validateVariableValue,
 } from "./string-validators";
-import { DATA_DIR } from "../model/machine/flags";
+import { DATA_DIR, DEFAULT_K0S_PATH } from "../model/machine/flags";
 
 const positiveSeconds = number({ min: 1, expected: "1 second or more" });
 const optionalThreshold = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
 export const SHA256: Shape = pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case");
-export const INSTALL_PATH: Field = { shape: text(validateFilePath), fallback: "/usr/local/bin/k0s" };
+export const INSTALL_PATH: Field = { shape: text(validateFilePath), fallback: DEFAULT_K0S_PATH };
 
 const k0s = object(
     {

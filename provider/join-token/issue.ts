@@ -22,7 +22,7 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
         inputs,
         async (connection, deadline) => {
             const { helperController, helperControllerFacts, kube } = connection;
-            const { k0sPath, dataDir, clusterId, caFingerprint } = helperControllerFacts;
+            const { dataDir, clusterId, caFingerprint } = helperControllerFacts;
             const plan = requirePlan(planJoinToken(await gatherJoinFacts(connection, inputs, deadline), inputs));
             const { joinAddress } = plan;
             // For k0s, 0 means no expiry.
@@ -30,6 +30,7 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
             const expiry = expirySeconds > 0 && {
                 expiresAt: new Date(kube.now() + expirySeconds * 1000).toISOString(),
             };
+            const k0sPath = await connection.locateBinary(deadline);
             const { token, id: tokenId } = await helperController.createJoinToken(
                 { k0sPath, dataDir, role: "worker", expirySeconds },
                 deadline,

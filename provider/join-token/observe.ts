@@ -51,13 +51,15 @@ export async function gatherJoinFacts(
 
 /** Asks the helper's k0s binary, provided that it has the version that the user data installs. */
 async function findFlagError(
-    { helperController, helperControllerFacts: { k0sPath, k0sVersion } }: ClusterConnection,
+    cluster: ClusterConnection,
     inputs: JoinTokenInputs,
     workerVersion: string,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    if (inputs.installFlags.length === 0 || k0sVersion !== workerVersion) return undefined;
-    const error = await helperController.assets.findFlagError(k0sPath, "worker", inputs.installFlags, deadline);
+    if (inputs.installFlags.length === 0 || cluster.helperControllerFacts.k0sVersion !== workerVersion)
+        return undefined;
+    const k0sPath = await cluster.locateBinary(deadline);
+    const error = await cluster.helperController.assets.findFlagError(k0sPath, "worker", inputs.installFlags, deadline);
     return error && redactUserValues(error, inputs);
 }
 

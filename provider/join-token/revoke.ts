@@ -46,13 +46,14 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
 
 /** Returns false if this is not the token's cluster. */
 async function invalidate(
-    { helperController, helperControllerFacts, kube }: ClusterConnection,
+    cluster: ClusterConnection,
     { tokenId, clusterId }: JoinTokenState,
     deadline: Deadline,
 ): Promise<boolean> {
+    const { helperController, helperControllerFacts, kube } = cluster;
     if (helperControllerFacts.clusterId !== clusterId) return false;
-    const { k0sPath, dataDir } = helperControllerFacts;
-    await helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
+    const k0sPath = await cluster.locateBinary(deadline);
+    await helperController.invalidateJoinToken(k0sPath, helperControllerFacts.dataDir, tokenId, deadline);
     if (await kube.hasBootstrapToken(tokenId))
         throw new CommandError({ stage: STAGE, host: helperController.address, what: "its Secret still exists" });
     await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: null, [REVOKED_TOKEN_ANNOTATION]: tokenId });

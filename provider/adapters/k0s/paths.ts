@@ -2,7 +2,6 @@ import { lastFlagValue } from "../../model/machine/flags";
 
 /** The paths of k0s's configuration and join token (observed.md 8). k0sctl uses the same paths. */
 export const CONFIG_PATH = "/etc/k0s/k0s.yaml";
-export const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 export const TOKEN_PATH = "/etc/k0s/k0stoken";
 
 /**

@@ -3,12 +3,11 @@
  * input that has its default value counts as unspecified.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { DATA_DIR } from "../../model/machine/flags";
+import { DATA_DIR, DEFAULT_K0S_PATH } from "../../model/machine/flags";
 import type { Directories, HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { runningDirectories } from "./directories";
 
-const INSTALL_PATH = "/usr/local/bin/k0s";
 /** Flatcar's /usr is read-only. k0sctl uses the same path. */
 const FLATCAR_INSTALL_PATH = "/opt/bin/k0s";
 
@@ -25,8 +24,8 @@ export function withDirectories(inputs: NodeInputs, hostDirectories: Directories
 /** The inputs with the operating system's default for `k0s.installPath`. */
 export function withInstallPath(inputs: NodeInputs, { os, binary }: HostFacts): NodeInputs {
     if (os.id !== "flatcar") return inputs;
-    const hasCustomPath = inputs.k0s.installPath !== INSTALL_PATH;
-    const isInstalledAtDefaultPath = binary?.path === INSTALL_PATH;
+    const hasCustomPath = inputs.k0s.installPath !== DEFAULT_K0S_PATH;
+    const isInstalledAtDefaultPath = binary?.path === DEFAULT_K0S_PATH;
     if (hasCustomPath || isInstalledAtDefaultPath) return inputs;
     return { ...inputs, k0s: { ...inputs.k0s, installPath: FLATCAR_INSTALL_PATH } };
 }

@@ -3,6 +3,7 @@ import { parseRawArgs } from "../settings/raw-args";
 
 /** k0s's default data directory (k0s 1.36.3, pkg/constant). */
 export const DATA_DIR = "/var/lib/k0s";
+export const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
 
 /** `k0s install` expands short flags when it writes the service (k0s 1.36.3). */

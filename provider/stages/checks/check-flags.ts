@@ -1,7 +1,6 @@
-import type { Host } from "../../adapters/host";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
-import { helperBinary } from "../files/stage-binary";
+import { type BinarySource, helperBinary } from "../files/stage-binary";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -11,17 +10,15 @@ import { joinVersionOf } from "./preflight";
 const STAGE = "checking the flags";
 
 /** A k0s binary, and the host that has it. */
-export interface InstalledBinary {
-    readonly host: Host;
-    readonly path: string;
-}
+export type InstalledBinary = Omit<BinarySource, "version" | "arch">;
 
 /** Validates `installFlags` with the given k0s binary. Changes nothing on its host. */
 export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
         const { kind, inputs } = operation;
-        const error = await binary.host.assets.findFlagError(binary.path, kind, inputs.installFlags, deadline);
+        const path = (await binary.locate?.(deadline)) ?? binary.path;
+        const error = await binary.host.assets.findFlagError(path, kind, inputs.installFlags, deadline);
         if (error === undefined) return;
         throw hostRefusal(operation, {
             stage: STAGE,

@@ -4,7 +4,6 @@ import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, RefusedError } from "../../basics/errors";
-import { locateHelperBinary } from "../../cluster/controller";
 import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
@@ -167,7 +166,7 @@ export function helperBinary({ cluster }: Pick<HostOperation, "cluster">): Binar
         path: helperControllerFacts.k0sPath,
         version: helperControllerFacts.k0sVersion,
         arch: helperControllerFacts.arch,
-        locate: (deadline) => locateHelperBinary(cluster, deadline),
+        locate: (deadline) => cluster.locateBinary(deadline),
     };
 }
 

@@ -109,7 +109,7 @@ async function createArchive(
     const { clusterId, caFingerprint, k0sVersion } = helperControllerFacts;
     const archive = await helperController.backUp(
         {
-            k0sPath: helperControllerFacts.k0sPath,
+            k0sPath: await cluster.locateBinary(deadline),
             dataDir: helperControllerFacts.dataDir,
             directory: BACKUP_DIRECTORY,
             name: `${nodeName}-${when}-${fileNamePart(change)}`,

@@ -8,7 +8,6 @@ import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { inheritedSharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
-import { locateHelperBinary } from "../../cluster/controller";
 import { flagNames } from "../../model/machine/flags";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
@@ -33,7 +32,7 @@ const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
  */
 export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
     const { dataDir } = operation.cluster.helperControllerFacts;
-    const k0sPath = await locateHelperBinary(operation.cluster, commandDeadline());
+    const k0sPath = await operation.cluster.locateBinary(commandDeadline());
     const request = { k0sPath, dataDir, role: operation.kind, expirySeconds: TOKEN_LIFETIME_SECONDS };
     // An existing controller creates the token. It is only ever written to a file, never to a command line or a log.
     const { token, id: tokenId } = await operation.cluster.helperController.createJoinToken(request, commandDeadline());
@@ -167,7 +166,7 @@ async function revokeJoinToken(operation: HostOperation, tokenId: string, deadli
     const { cluster } = operation;
     const { dataDir } = cluster.helperControllerFacts;
     try {
-        const k0sPath = await locateHelperBinary(cluster, deadline);
+        const k0sPath = await cluster.locateBinary(deadline);
         await cluster.helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     } finally {
         if (!needsTokenAtStart(operation)) await writeBlankToken(operation, deadline);

@@ -115,6 +115,7 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
             apiPort: options.apiPort ?? 6443,
             kubeAt: (host) => fakeKube([], kube, typeof others === "function" ? others(host) : others),
             etcdAt: async () => fakeEtcd("etcd", calls, etcd, options.etcd),
+            locateBinary: async () => clusterFacts.helperController.k0sPath,
             invalidateCache: () => undefined,
             close: () => undefined,
         },
