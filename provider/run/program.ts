@@ -25,6 +25,7 @@ import {
     ownersOf,
     parseClusterLinks,
     parseManifest,
+    type Standings,
 } from "../model/program/manifest";
 import { nodeKey } from "../model/program/owner";
 import { DeclaredNodeIndex } from "../model/program/declared-node-index";
@@ -67,6 +68,8 @@ export function resourceKeyOf({ role, owner }: NodeResourceId): string {
 export function parseResourceId({ role, owner }: RawObject): NodeResourceId {
     return { role: nodeKindOf(role), owner: String(owner) };
 }
+
+const PLACEMENT_INPUTS = ["labels", "taints", "installFlags", "role", "host", "nodeName", "triggers"];
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -122,6 +125,8 @@ export class Program {
     hasFailed = false;
     /** How many stored controllers the manifests have dropped. */
     droppedControllerCount = 0;
+    /** `HostListReview` sets this once it has read the state. */
+    readStandings: (() => Standings) | undefined;
     /** Pulumi has checked a resource that is in the state. */
     hasStoredNodes = false;
     private readonly entries = new Map<string, ResourceEntry>();
@@ -156,6 +161,8 @@ export class Program {
         };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
+        const isSettled = PLACEMENT_INPUTS.every((name) => isDeepStrictEqual(olds[name], inputs[name]));
+        entry.settledLabels = isSettled ? objectOrEmpty(inputs["labels"]) : undefined;
         entry.component = parseLifecycle(lifecycle).component;
         if (entry.progress === "declared") entry.progress = "pending";
         if (typeof host === "string" && !containsUnknown(host)) entry.host = host;

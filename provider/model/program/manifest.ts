@@ -88,6 +88,8 @@ export interface DeclaredNode {
     /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
+    /** Its `labels`, once `check` has shown that the program edits nothing that decides which pods its Node admits. */
+    readonly settledLabels?: RawObject | undefined;
     /** Identifies the node that the resource keeps, perhaps under a new `host`. Known after its `diff` or create. */
     readonly keptNode?: { readonly token: string; readonly memberId: string | undefined };
     /** True if this node replaces the resource's previous node in this run. */
@@ -104,6 +106,9 @@ export interface DeclaredNode {
 /** A node operation of this run that has failed. */
 export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
+/** The inventory's verdict, by `nodeKey`, on each stored or pending resource, in case the program does not declare it. */
+export type Standings = ReadonlyMap<string, "departing" | "undecided">;
+
 /** The information from which the provider determines which nodes are leaving the cluster in this run. */
 export interface RemovalContext {
     /**
@@ -113,6 +118,8 @@ export interface RemovalContext {
     readonly inFlightNodeNames: readonly string[];
     /** The nodes that the program still declares. Empty if the provider has not seen the program. */
     readonly declaredNodes: readonly DeclaredNode[];
+    /** Undefined if the state is unreadable or has no manifest. */
+    readonly standings?: Standings | undefined;
     /** The hosts that the user has declared gone, in the environment variable `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly removeUnreachableHosts: readonly string[];
 }
