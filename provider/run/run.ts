@@ -166,6 +166,7 @@ export class Run {
         return {
             inFlightNodeNames: this.inFlight.listNodesInTransition(clusterId),
             declaredNodes,
+            standings: this.program.readStandings?.(),
             removeUnreachableHosts: unreachableHostsFromEnv(),
         };
     }
