@@ -55,6 +55,8 @@ export interface Operation {
     readonly progress: Progress;
     /** Set for an update. */
     readonly valueChanges?: ValueChanges | undefined;
+    /** The node's `diff` has announced no restart of k0s (safety.md 42). */
+    readonly keepsRunning?: boolean;
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** Shared by the run's drains in this cluster. */
@@ -260,7 +262,9 @@ export interface HostContext extends Pick<
  * too.
  */
 export interface InstallContext
-    extends HostContext, Pick<Operation, "valueChanges" | "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
+    extends
+        HostContext,
+        Pick<Operation, "valueChanges" | "keepsRunning" | "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
     readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
     readonly cluster: { readonly config: unknown; readonly helperControllerFacts: { readonly clusterId: string } };
 }
