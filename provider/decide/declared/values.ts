@@ -1,103 +1,119 @@
-/**
- * Checks that everything that the program declares has its value on the host. A difference is one of three things:
- * - The node was adopted, and never had the value. It keeps its own, with a warning.
- * - A manual change that an update undoes, as a change of settings.
- * - A manual change that is only reported, because undoing it is unsafe or not up to pulumi-mke.
- *
- * A value that the program or an unfinished update is changing is not compared. Labels, taints, and the flags, files
- * and environment that pulumi-mke itself wrote have their checks in repair.ts.
- */
-import { isDeepStrictEqual } from "node:util";
+/** Gives each declared value that differs on the host one outcome, from the table `OUTCOMES`. */
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
-import { type Field, formatPath, listFields, readField } from "../../model/settings/config-fields";
-import type { ValueDrift } from "../../model/settings/declared-values";
-import { environmentHash } from "../../model/options/environment";
-import { desiredSha256 } from "../../model/options/files";
-import { allFlagValues, changedFlagNames, flagNames } from "../../model/machine/flags";
-import type { HostFacts, NodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { findSettingRow } from "../../model/settings/table";
+import { readReplacedValues } from "../../model/settings/config-edit";
+import { formatPath } from "../../model/settings/config-fields";
+import type { ValueDrift } from "../../model/settings/declared-values";
+import { findSettingRow, isReadAtStart } from "../../model/settings/table";
 import { differingNames, settingsOf } from "../host/applied-inputs";
-import { missingFlags } from "../host/flag-drift";
 import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
 import { versionProblems } from "../health/cluster-health";
 import { departingControllers } from "../removal/departing-nodes";
 import { ownershipMarkerOf } from "../identity/identity";
 import { findChangedNodeName } from "../identity/renamed-host";
-import { findNodeOfHost, k0sUnitOf } from "../identity/scenario";
-import type { Facts } from "../tasks/facts";
+import { findNodeOfHost } from "../identity/scenario";
+import { FIXED_SETTING_RISK } from "./config";
 import {
-    type DifferingField,
-    ENCRYPTION_RISK,
-    FIXED_SETTING_RISK,
-    encryptionFileOf,
-    findDifferingFields,
-} from "./config";
-import { findDifferingFlags } from "./flags";
+    type Difference,
+    type NodeFacts,
+    listFileDifferences,
+    listSettingDifferences,
+    settledFields,
+} from "./differences";
 
-type NodeFacts = Facts & { readonly host: HostFacts };
+/**
+ * - `never-had`: the node was adopted without the value. All other cases are manual changes.
+ * - `fixed`: the field cannot change in a running cluster.
+ * - `unsafe`: restoring this value would do harm, or is not up to pulumi-mke.
+ * - `blocked`: the node must not restart now.
+ */
+type Case = "never-had" | "fixed" | "unsafe" | "blocked" | "restorable";
 
-interface Difference {
-    readonly kind: "field" | "flag" | "variable" | "file";
-    /** A setting's name as in settings/table.ts, or the path of a file. */
-    readonly name: string;
-    readonly message: string;
-    /** Why no update restores the value. */
-    readonly obstacle: string | undefined;
-    readonly field?: DifferingField;
-}
+/**
+ * - `edit`: the value is in k0s.yaml, and the program has changed a setting, which writes all of `k0sConfig` there.
+ * - `unannounced`: writing the value needs a restart that the preview has not shown.
+ * - `repair`: any other update, and a refresh.
+ */
+type Occasion = "repair" | "edit" | "unannounced";
 
-const MKE_OBSTACLE = "on MKE, `mkectl apply` writes it too";
+/**
+ * - `restore`: written as a change of settings, whose rollback returns to the manual value.
+ * - `apply`: written for the first time.
+ * - `refuse`: reported. A change of settings tries to write it and is refused, so k0s never starts with the manual value.
+ * - `report`, `warn`, `postpone`: left alone, with reported drift, with a warning, or until the next update.
+ */
+type Outcome = "restore" | "apply" | "refuse" | "report" | "warn" | "postpone";
 
-/** `previous` holds the inputs of the last successful run. */
-export function decideValueDrift(facts: NodeFacts, previous: NodeInputs): ValueDrift {
+const OUTCOMES: Readonly<Record<Case, Readonly<Record<Occasion, Outcome>>>> = {
+    "never-had": { repair: "warn", edit: "apply", unannounced: "warn" },
+    fixed: { repair: "refuse", edit: "refuse", unannounced: "report" },
+    unsafe: { repair: "report", edit: "report", unannounced: "report" },
+    blocked: { repair: "report", edit: "restore", unannounced: "report" },
+    restorable: { repair: "restore", edit: "restore", unannounced: "postpone" },
+};
+
+/** `previous` holds the inputs of the last successful run. `mayRestart`: the node's `diff` has announced a restart. */
+export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRestart = true): ValueDrift {
     const { inputs, state, host } = facts;
-    const differences = listDifferences(facts, previous);
-    const lacking = differences.filter((difference) => hasNeverHad(facts, difference));
-    const changed = differences.filter((difference) => !lacking.includes(difference));
-    const restartObstacle = findRestartObstacle(facts, changed);
-    const restored = changed.filter(({ obstacle }) => (obstacle ?? restartObstacle) === undefined);
-    const keyFiles = findEditedKeyFile(facts, previous);
-    // An edit of any setting writes all of `k0sConfig` to k0s.yaml, also on an adopted node.
-    const isEdited = differingNames(deepPrintable(settingsOf(previous)), settingsOf(inputs)).length > 0;
-    const isInEdit = ({ field }: Difference): boolean => isEdited && field?.source === "k0s.yaml";
-    const written = [...changed.filter((difference) => !isKept(difference)), ...(isEdited ? lacking : [])];
-    const writesAll = isEdited || facts.actualValues?.config === undefined;
-    const keptCandidates = writesAll ? differences.flatMap(({ field }) => field ?? []) : settledFields(facts, previous);
+    const differences = [...listSettingDifferences(facts, previous), ...listFileDifferences(facts, previous)];
+    const restartObstacle = findRestartObstacle(facts, differences);
+    const isEdit = mayRestart && differingNames(deepPrintable(settingsOf(previous)), settingsOf(inputs)).length > 0;
+    const outcomeOf = (difference: Difference): Outcome => {
+        const row = OUTCOMES[classify(facts, difference, restartObstacle)];
+        if (!mayRestart && needsAnnouncement(facts, difference)) return row.unannounced;
+        return isEdit && difference.field?.source === "k0s.yaml" ? row.edit : row.repair;
+    };
+    const decided = differences.map((difference) => ({ ...difference, outcome: outcomeOf(difference) }));
+    const select = (...outcomes: Outcome[]): Difference[] =>
+        decided.filter(({ outcome }) => outcomes.includes(outcome));
+    const restored = select("restore");
+    const written = namesOf(select("restore", "apply", "refuse"));
+    // A repair also leaves the matching fields as they are spelled.
+    const writesAll = isEdit || facts.actualValues?.config === undefined;
+    const fields = writesAll ? differences.flatMap(({ field }) => field ?? []) : settledFields(facts, previous);
     const isAdopted = ownershipMarkerOf(host)?.lacking !== undefined || state.origin === "adopted";
-    const stillLacking = lacking.filter((difference) => !isInEdit(difference));
     return {
         restored: restored.map(({ message }) => message),
-        reported: [
-            ...changed
-                .filter((difference) => !restored.includes(difference))
-                .filter((difference) => !isInEdit(difference) || isKept(difference))
-                .map(({ message, obstacle = restartObstacle ?? "" }) => `${message} (${obstacle})`),
-            ...keyFiles.map((path) => `file ${path} differs from the program (${riskObstacle(ENCRYPTION_RISK)})`),
-        ],
+        reported: select("report", "refuse").map(
+            ({ message, obstacle = restartObstacle ?? "" }) => `${message} (${obstacle})`,
+        ),
         restoredFields: restored.flatMap(({ field }) => field ?? []),
-        restoredFlags: restored.filter(({ kind }) => kind === "flag").map(({ name }) => name),
+        restoredFlags: namesOf(restored.filter(({ kind }) => kind === "flag")),
         restoresEnvironment: restored.some(({ kind }) => kind === "variable"),
-        keptFields: keptCandidates.map(({ path }) => path).filter((path) => !concernsField(written, path)),
-        keptFiles: keyFiles,
-        lacking: isAdopted && declaresValues(inputs) ? stillLacking.map(({ name }) => name) : undefined,
+        keptFields: fields.map(({ path }) => path).filter((path) => !written.includes(formatPath(path))),
+        keptFiles: namesOf(differences.filter(({ kind }) => kind === "key-file")),
+        lacking: isAdopted && declaresValues(inputs) ? namesOf(select("warn")) : undefined,
     };
 }
 
-/** A fixed setting is not kept, so that an update is refused rather than restart k0s with the manual change. */
-function isKept({ field, obstacle }: Difference): boolean {
-    return field?.risk !== FIXED_SETTING_RISK && obstacle !== undefined;
+/** The manual changes that an update restores, provided that the node may restart. */
+export function listRestorable(facts: NodeFacts): Difference[] {
+    return listSettingDifferences(facts, facts.inputs).filter((setting) => classify(facts, setting) === "restorable");
 }
 
-function concernsField(differences: readonly Difference[], path: readonly string[]): boolean {
-    return differences.some(({ field }) => isDeepStrictEqual(field?.path, path));
+function classify(facts: NodeFacts, difference: Difference, restartObstacle?: string): Case {
+    if (hasNeverHad(facts, difference)) return "never-had";
+    if (difference.field?.risk === FIXED_SETTING_RISK) return "fixed";
+    if (difference.obstacle !== undefined) return "unsafe";
+    return restartObstacle === undefined ? "restorable" : "blocked";
+}
+
+/** A field of the ClusterConfig object may restart the workers instead, which the preview shows if the drift is stored. */
+function needsAnnouncement({ state }: NodeFacts, { name, message, field }: Difference): boolean {
+    if (field?.source !== "the ClusterConfig object" || isReadAtStart(name)) return true;
+    return findSettingRow(name)?.effect === "workers" && !(state.drift ?? []).some((old) => old.message === message);
+}
+
+function namesOf(differences: readonly Difference[]): string[] {
+    return differences.map(({ name }) => name);
 }
 
 /** The value of `HostMarker.lacking` for a node that is being adopted. */
 export function listLackingAtAdoption(facts: NodeFacts): string[] | undefined {
-    return declaresValues(facts.inputs) ? listDifferences(facts, facts.inputs).map(({ name }) => name) : undefined;
+    const differences = [...listSettingDifferences(facts, facts.inputs), ...listFileDifferences(facts, facts.inputs)];
+    return declaresValues(facts.inputs) ? namesOf(differences.filter(({ kind }) => kind !== "key-file")) : undefined;
 }
 
 /** `lacking` names the declared values that the node has never had. */
@@ -118,121 +134,23 @@ function declaresValues({ k0sConfig, installFlags, environment, files }: NodeInp
     return [k0sConfig ?? {}, installFlags, environment, files].some((input) => Object.keys(input).length > 0);
 }
 
-/** Older releases did not record what an adopted node lacked, but their changes of settings wrote all of k0s.yaml's fields. */
-function hasNeverHad({ host, state, hasPartialInputs }: NodeFacts, { name, field }: Difference): boolean {
+function hasNeverHad(facts: NodeFacts, { kind, name, field }: Difference): boolean {
+    const { host, state, hasPartialInputs, actualValues: { config = {} } = {} } = facts;
+    if (kind === "key-file") return false;
     if (hasPartialInputs === true) return true;
     if (state.origin === "joined" || state.origin === "rebuilt") return false;
-    const marker = ownershipMarkerOf(host);
-    return marker?.lacking?.includes(name) ?? (field?.source !== "k0s.yaml" || marker?.applied === undefined);
-}
-
-function listDifferences(facts: NodeFacts, previous: NodeInputs): Difference[] {
-    const { host, actualValues = {}, cluster, inputs } = facts;
-    const fields = findDifferingFields(settledFields(facts, previous), actualValues, k0sUnitOf(host)?.args ?? []);
-    const files = isDeepStrictEqual(checksumsOf(previous), checksumsOf(inputs)) ? actualValues.differingFiles : [];
-    const settings = [
-        ...fields.map((field): Difference => {
-            const name = formatPath(field.path);
-            const message = `${name} in ${field.source} differs from the program`;
-            return { kind: "field", name, message, obstacle: field.risk && riskObstacle(field.risk), field };
-        }),
-        ...listFlagDifferences(facts, previous),
-        ...listVariableDifferences(facts, previous),
-    ];
-    return [
-        ...settings.map((setting) => (cluster.mke ? { ...setting, obstacle: MKE_OBSTACLE } : setting)),
-        ...(files ?? []).map((name): Difference => {
-            const message = `file ${name} differs from the program`;
-            return { kind: "file", name, message, obstacle: "pulumi-mke did not create it" };
-        }),
-    ];
-}
-
-function riskObstacle(risk: string): string {
-    return `restoring it would ${risk}`;
-}
-
-/** The settings that the host may have now, or has had since the last successful run. */
-function settingsHistory({ host, inputs }: NodeFacts, previous: NodeInputs): NodeSettings[] {
-    const marker = ownershipMarkerOf(host);
-    const recorded = marker?.owner === inputs.owner ? [marker.applied ?? [], marker.operation?.settings ?? []] : [];
-    // The probe has replaced the control characters in the marker.
-    return [deepPrintable(settingsOf(previous)), ...recorded.flat()];
-}
-
-function settledFields(facts: NodeFacts, previous: NodeInputs): Field[] {
-    const { k0sConfig } = facts.inputs;
-    const [current, history] = [deepPrintable(k0sConfig), settingsHistory(facts, previous)];
-    return listFields(k0sConfig).filter(({ path }) =>
-        history.every((settings) => isDeepStrictEqual(readField(settings.k0sConfig, path), readField(current, path))),
-    );
-}
-
-function listFlagDifferences(facts: NodeFacts, previous: NodeInputs): Difference[] {
-    const { host, inputs, state, actualValues } = facts;
-    const { installFlags } = inputs;
-    const args = k0sUnitOf(host)?.args ?? [];
-    if (installFlags.length === 0 || args.length === 0) return [];
-    const marker = ownershipMarkerOf(host);
-    // The marker shows how `k0s install` has spelled the flags of a join.
-    const installed = state.origin === "adopted" ? [] : (marker?.flags ?? []);
-    const skipped = [
-        ...settingsHistory(facts, previous).flatMap((old) => changedFlagNames(old.installFlags, installFlags)),
-        ...missingFlags(marker, args, installFlags),
-        ...flagNames(installed).filter((name) =>
-            isDeepStrictEqual(allFlagValues(installed, name), allFlagValues(args, name)),
-        ),
-    ];
-    const serviceObstacle = actualValues?.service?.isEditable
-        ? undefined
-        : "its command is not as `k0s install` wrote it";
-    return findDifferingFlags(args, installFlags)
-        .filter((name) => !skipped.includes(name))
-        .map((name) => ({
-            kind: "flag",
-            name,
-            message: `flag ${name} of the k0s service differs from the program`,
-            obstacle: fixedObstacle(name) ?? serviceObstacle,
-        }));
-}
-
-function listVariableDifferences(facts: NodeFacts, previous: NodeInputs): Difference[] {
-    const hash = environmentHash(facts.inputs.environment);
-    if (settingsHistory(facts, previous).some(({ environment }) => environment !== hash)) return [];
-    return (facts.actualValues?.service?.differingVariables ?? []).map((variable) => ({
-        kind: "variable",
-        name: `environment.${variable}`,
-        message: `variable ${variable} of the k0s service differs from the program`,
-        obstacle: fixedObstacle(`environment.${variable}`),
-    }));
-}
-
-function fixedObstacle(name: string): string | undefined {
-    return findSettingRow(name)?.effect === "fixed" ? riskObstacle(FIXED_SETTING_RISK) : undefined;
-}
-
-function checksumsOf({ files }: NodeInputs): Record<string, string | undefined> {
-    return Object.fromEntries(Object.entries(files).map(([path, file]) => [path, desiredSha256(file)]));
-}
-
-/** The file with the API server's encryption keys, if pulumi-mke wrote it and an administrator has edited it since. */
-function findEditedKeyFile({ host, inputs, actualValues }: NodeFacts, previous: NodeInputs): string[] {
-    const path = encryptionFileOf(actualValues?.config);
-    const actualSum = host.files?.[path]?.sum;
-    if (actualSum === undefined) return [];
-    const declaredSum = checksumsOf(inputs)[path];
-    const isSettled =
-        declaredSum !== undefined &&
-        declaredSum === checksumsOf(previous)[path] &&
-        ownershipMarkerOf(host)?.files?.[path]?.startsWith(declaredSum) === true;
-    return isSettled && actualSum !== declaredSum ? [path] : [];
+    const { lacking, applied } = ownershipMarkerOf(host) ?? {};
+    if (lacking !== undefined) return lacking.includes(name);
+    // Older releases did not record `lacking`. Their edits of `k0sConfig` wrote all fields, and left a record in k0s.yaml.
+    // `applied` alone proves nothing, because a mere restart sets it too.
+    return field?.source !== "k0s.yaml" || applied === undefined || readReplacedValues(config).values.length === 0;
 }
 
 /** Why the node must not restart to restore a value now. The update would be refused, and so fail the run. */
-function findRestartObstacle(facts: NodeFacts, changed: readonly Difference[]): string | undefined {
+function findRestartObstacle(facts: NodeFacts, differences: readonly Difference[]): string | undefined {
     const { cluster, inputs, state, run, brokenFiles = [] } = facts;
-    if (changed.length === 0) return undefined;
-    const fixed = changed.find(({ field }) => field?.risk === FIXED_SETTING_RISK);
+    if (differences.length === 0) return undefined;
+    const fixed = differences.find((difference) => classify(facts, difference) === "fixed");
     if (fixed !== undefined) return `a restart would also apply the changed ${fixed.name}`;
     if (findStartProblems(facts.host).some(preventsStart)) return "k0s would not come back from a restart";
     if (brokenFiles.length > 0) return `a restart may fail because of ${shortList(brokenFiles)}`;

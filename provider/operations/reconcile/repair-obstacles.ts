@@ -4,7 +4,7 @@
  */
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { bestEffort } from "../../basics/best-effort";
-import { decideValueDrift } from "../../decide/declared/values";
+import { listRestorable } from "../../decide/declared/values";
 import { versionConflicts } from "../../decide/host/component-versions";
 import { findStartProblems } from "../../decide/host/next-start";
 import type { Facts } from "../../decide/tasks/facts";
@@ -18,9 +18,10 @@ import { commandDeadline } from "../../stages/timing";
 import type { Session } from "./session";
 
 export async function withRepairObstacles(session: Session, facts: Facts): Promise<Facts> {
-    const { host, cluster, nodeName, inputs, actualValues } = facts;
+    const { host, cluster, nodeName, actualValues } = facts;
     if (host === undefined || actualValues === undefined || facts.isNew) return facts;
-    const { restored, restoredFields } = decideValueDrift({ ...facts, host }, inputs);
+    const restored = listRestorable({ ...facts, host });
+    const restoredFields = restored.flatMap(({ field }) => field ?? []);
     if (restored.length === 0 && findStartProblems(host).length === 0) return facts;
     const versions = await bestEffort(readVersionFacts({ cluster: session.cluster, clusterFacts: cluster, nodeName }));
     const hasVersionConflict = versions !== undefined && versionConflicts(versions).length > 0;
