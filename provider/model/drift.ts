@@ -2,6 +2,7 @@
  * A node's `drift` output is stored as English sentences, some of which determine what later runs do. This is the only
  * file that knows those sentences. All other code reads the `kind` of a `Drift`.
  */
+import { type Impact, IMPACTS, permits, worstImpact } from "./rollout/impact";
 
 /**
  * The sentences by which the state records each kind of drift. The first is written, and all are recognised. To reword
@@ -40,8 +41,8 @@ export interface Drift {
     readonly kind: DriftKind;
     /** For display and storage. A stored sentence is kept as it was written. */
     readonly message: string;
-    /** The refresh that found this drift predicted that an update removes the node and joins it again. */
-    readonly needsRebuild?: true;
+    /** What an update was predicted to do to the node when this drift was found. Undefined if that is not known. */
+    readonly impact?: Impact;
 }
 
 export const FIXED_DRIFT_KINDS = Object.keys(SENTENCES) as readonly FixedDriftKind[];
@@ -58,12 +59,30 @@ export function otherDrift(message: string): Drift {
     return { kind: "other", message };
 }
 
+/** Makes Pulumi update a node for the sake of another one, such as a ghost. The node itself needs no repair. */
+export function carriedDrift(message: string): Drift {
+    return { ...otherDrift(message), impact: "none" };
+}
+
 export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {
     return drift.some(({ kind }) => kinds.includes(kind));
 }
 
 export function needsRebuild(drift: readonly Drift[]): boolean {
-    return drift.some((entry) => entry.needsRebuild);
+    return drift.some((entry) => entry.impact === "erase");
+}
+
+/** The drift that an update repairs. The inputs show the effect of the rest. */
+export function selectRepairs(drift: readonly Drift[]): Drift[] {
+    return drift.filter(({ kind }) => kind !== "upgrade-pending" && kind !== "maintenance-pending");
+}
+
+/** The stored output `repairImpact`. Undefined if there is no repair, or if its impact is not known. */
+export function repairImpactOf(drift: readonly Drift[]): Impact | undefined {
+    const repairs = selectRepairs(drift);
+    const worst = worstImpact(repairs.flatMap(({ impact }) => impact ?? []));
+    const isKnown = repairs.length > 0 && repairs.every(({ impact }) => impact !== undefined);
+    return isKnown || permits(worst, "restart") ? worst : undefined;
 }
 
 /** All messages in one line, as in the output `state`. */
@@ -71,12 +90,13 @@ export function summarizeDrift(drift: readonly Drift[]): string {
     return (needsRebuild(drift) ? REBUILD_PREFIXES[0] : "") + drift.map(({ message }) => message).join("; ");
 }
 
-/** Reads the stored outputs `drift` and `state`. Never throws, because stored outputs are not validated. */
-export function parseStoredDrift({ drift, state }: { readonly drift?: unknown; readonly state?: unknown }): Drift[] {
+/** Never throws, because stored outputs are not validated. */
+export function parseStoredDrift({ drift, state, repairImpact }: Readonly<Record<string, unknown>>): Drift[] {
     const isRebuild = typeof state === "string" && startsWithAny(state, REBUILD_PREFIXES);
+    const impact = isRebuild ? "erase" : IMPACTS.find((name) => name === repairImpact && name !== "erase");
     return sentencesIn(drift)
         .filter((message) => !startsWithAny(message, REPORTED_PREFIXES))
-        .map((message) => ({ kind: kindOf(message), message, ...(isRebuild && { needsRebuild: true }) }));
+        .map((message) => ({ kind: kindOf(message), message, ...(impact && { impact }) }));
 }
 
 /** The sentence that shows and stores an entry of `ObservedOutputs.reported`. */

@@ -5,56 +5,93 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
-import { expandControllers } from "../inputs/controllers";
-import { haveCommonAddress } from "../model/addresses";
 import { optionsOf } from "../model/options/defaults";
-import { needsRebuild } from "../model/drift";
+import { hasDrift, repairImpactOf, selectRepairs } from "../model/drift";
 import { type RawObject, objectOrEmpty, containsUnknown, asKnownString } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/versions/k0s-version";
 import { requestsMaintenance } from "../model/rollout/maintenance";
 import { previewsLive } from "../model/program/preview-mode";
-import type { Disruption } from "../model/rollout/rollout-turn";
 import { isContainerdDropIn } from "../model/versions/upgrade";
-import { parseControllers } from "../run/known-controllers";
 import { isStateOnlyChange, requestsRestart } from "../state/diff";
-import type { NodeOutputs } from "../state/outputs";
-import { declaredChangesOf, describeSettingEffects, isDynamicChange } from "./settings";
+import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
+import { declaredChangesOf, describeSettingEffects } from "./settings";
+import { type Impact, isDynamicChange, permits, worstImpact } from "../model/rollout/impact";
+import { needsMaintenance } from "../state/pending-maintenance";
 
 const RESTART_EFFECT = "k0s restarts without a drain";
 export const LOST_HOST_EFFECT = "dropped from the state (declared gone in a restore)";
 export const RETAINED_EFFECT = "dropped from the state and left running (retainOnDelete)";
 const RESTART_INPUTS = ["installFlags", "k0sConfig", "environment"];
 
+/** What `diff` prints as an update's effect, and what that text permits the update to do (safety.md 42). */
+export interface Announcement {
+    readonly text: string;
+    readonly impact: Impact;
+}
+
+/** What the changes of other resources mean for a worker. */
+interface Surroundings {
+    readonly followsControllers?: boolean;
+    /** Describes its restart before a controller's removal. */
+    readonly redirect?: string | undefined;
+}
+
 /** Describes an in-place update. `changed` holds the names of the inputs that differ. */
-export function effectOfUpdate(
+export function announceUpdate(
     old: NodeOutputs,
     news: RawObject,
     changed: readonly string[],
-    followsControllers = false,
-): string {
-    const settings = declaredChangesOf(old, news);
+    { followsControllers = false, redirect }: Surroundings = {},
+): Announcement {
     const hasChanged = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
-    const upgrade = upgradeEffect(old, news);
-    const restartText = requestsMaintenance(old, news) ? "k0s restarts" : RESTART_EFFECT;
-    const settingsEffect =
-        (hasChanged(...RESTART_INPUTS) && !isDynamicChange(old, settings)) || followsControllers
-            ? `${restartText}, unless it already has these settings`
-            : undefined;
-    const restart = requestsRestart(old, news) ? restartText : settingsEffect;
-    const redirect = hasChanged("cluster") ? redirectEffect(old, news) : undefined;
-    const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
-        (effect) => effect !== undefined,
+    const edits = [
+        upgradeEffect(old, news) ?? restartEffect(old, news, hasChanged(...RESTART_INPUTS), followsControllers),
+        maintenanceEffect(old, news),
+    ].filter((effect) => effect !== undefined);
+    const repair = repairEffect(old);
+    const restartsRuntime = hasChanged("files") && changesDropIns(old, news);
+    const impact = worstImpact([
+        repair?.impact ?? "none",
+        restartsRuntime ? "runtime" : "none",
+        ...edits.map((effect) => effect.impact),
+    ]);
+    const interruptions = [repair?.text, redirect, ...edits.map(({ text }) => text)].filter(
+        (text) => text !== undefined,
     );
-    const otherEffects = describeSettingEffects(settings);
+    const others = describeSettingEffects(declaredChangesOf(old, news));
     if (old.movedTo !== undefined)
-        otherEffects.push(`${old.movedTo} is the same machine as ${old.host}, so nothing is erased`);
-    if (hasChanged("files")) otherEffects.push("files are written");
-    if (hasChanged("files") && changesDropIns(old, news)) otherEffects.push("containerd restarts");
-    if (hasChanged("labels", "taints")) otherEffects.push("the Node is patched");
-    if (interruptions.length > 0) return [...interruptions, ...otherEffects].join("; ");
-    if (isStateOnlyChange(changed)) return "only stored; the node is not changed";
-    return `${otherEffects.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
+        others.push(`${old.movedTo} is the same machine as ${old.host}, so nothing is erased`);
+    if (hasChanged("files")) others.push("files are written");
+    if (restartsRuntime) others.push("containerd restarts");
+    if (hasChanged("labels", "taints")) others.push("the Node is patched");
+    if (interruptions.length > 0) return { text: [...interruptions, ...others].join("; "), impact };
+    if (isStateOnlyChange(changed)) return { text: "only stored; the node is not changed", impact };
+    return {
+        text: `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`,
+        impact,
+    };
+}
+
+function restartEffect(
+    old: NodeOutputs,
+    news: RawObject,
+    hasNewSettings: boolean,
+    followsControllers: boolean,
+): Announcement | undefined {
+    const text = requestsMaintenance(old, news) ? "k0s restarts" : RESTART_EFFECT;
+    if (requestsRestart(old, news)) return { text, impact: "restart" };
+    const settings = declaredChangesOf(old, news);
+    // A controller's own kubelet loads the workers' settings too.
+    const followsItself =
+        old.role === "controller+worker" &&
+        settings.some(
+            ({ effect, cutsOffWorkers }) =>
+                effect === "workers" && (cutsOffWorkers ?? optionsOf(news).restartsWorkersForSettings),
+        );
+    const isReadAtStart = hasNewSettings && !isDynamicChange(inputsFromOutputs(old).installFlags, settings);
+    if (!isReadAtStart && !followsItself && !followsControllers) return undefined;
+    return { text: `${text}, unless it already has these settings`, impact: "restart" };
 }
 
 function changesDropIns({ role, files }: NodeOutputs, news: RawObject): boolean {
@@ -80,45 +117,25 @@ const ONLY_CONTROLLER_REBOOT_WARNING =
  * the number that the program declares.
  */
 export function outageWarning(
-    disruption: Disruption,
+    impact: Impact,
     voters: Readonly<Record<"before" | "declared", number | undefined>>,
 ): string | undefined {
-    if (disruption === "reboot" && voters.before === 1) return ONLY_CONTROLLER_REBOOT_WARNING;
-    return disruption !== "none" && voters.declared === 2 ? TWO_CONTROLLER_RESTART_WARNING : undefined;
+    if (impact === "reboot" && voters.before === 1) return ONLY_CONTROLLER_REBOOT_WARNING;
+    return permits(impact, "restart") && voters.declared === 2 ? TWO_CONTROLLER_RESTART_WARNING : undefined;
 }
 
-/** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */
-export function expectedDisruption(old: NodeOutputs, news: RawObject, changed: readonly string[]): Disruption {
-    if (requestsMaintenance(old, news) && objectOrEmpty(news["maintenance"])["reboot"] !== "never") return "reboot";
-    const hasSettings =
-        changed.some((input) => RESTART_INPUTS.includes(input)) && !isDynamicChange(old, declaredChangesOf(old, news));
-    return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
-}
-
-/**
- * Describes the restart of a worker whose API server is no longer in `cluster.controllers`. The message is conditional
- * because the controller may in fact stay: a pool's `cluster` is unknown in a preview while its control plane changes.
- */
-function redirectEffect(old: NodeOutputs, news: RawObject): string | undefined {
-    const { apiServer = "" } = old;
-    const server = URL.canParse(apiServer) ? [new URL(apiServer).hostname] : [];
-    const listsApiServer = (inputs: RawObject): boolean =>
-        haveCommonAddress(
-            server,
-            parseControllers(expandControllers(inputs)["cluster"], []).map(({ host }) => host),
-        );
-    if (!listsApiServer({ ...old }) || listsApiServer(news)) return undefined;
-    return `k0s restarts to use another controller if ${server.join()} is removed`;
-}
-
-function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: RawObject): string | undefined {
+function upgradeEffect(
+    { k0sVersion: from, role, status, drift }: NodeOutputs,
+    news: RawObject,
+): Announcement | undefined {
     if (news["upgrade"] !== "in-place" || status === "joining") return undefined;
     const to = versionIn(news);
-    const description = willBeDrained(role, news["drain"])
-        ? "drained and upgraded"
-        : "restarted without a drain and upgraded";
-    if (to === undefined || from === undefined) return `${description} if k0s.version is newer than its k0s`;
-    return isOlder(from, to) ? `${description} from ${from} to ${to}` : undefined;
+    const impact = willBeDrained(role, news["drain"]) ? "drain" : "restart";
+    const text = impact === "drain" ? "drained and upgraded" : "restarted without a drain and upgraded";
+    if (to !== undefined && from !== undefined && isOlder(from, to))
+        return { text: `${text} from ${from} to ${to}`, impact };
+    const isUncertain = to === undefined || from === undefined || hasDrift(drift, "upgrade-interrupted");
+    return isUncertain ? { text: `${text} if k0s.version is newer than its k0s`, impact } : undefined;
 }
 
 const REBOOT_EFFECTS: Readonly<Record<string, string>> = {
@@ -127,23 +144,32 @@ const REBOOT_EFFECTS: Readonly<Record<string, string>> = {
     never: "not rebooted",
 };
 
-function maintenanceEffect(old: NodeOutputs, news: RawObject): string | undefined {
-    if (old.status === "joining" || !requestsMaintenance(old, news)) return undefined;
+function maintenanceEffect(old: NodeOutputs, news: RawObject): Announcement | undefined {
+    if (!needsMaintenance(old, news) || news["maintenance"] === undefined) return undefined;
     const { commands, reboot } = objectOrEmpty(news["maintenance"]);
     const steps = [
         willBeDrained(old.role, news["drain"]) ? "drained if another Node can take its pods" : "not drained",
         Array.isArray(commands) ? `runs ${formatCount(commands.length, "command")}` : "may run commands",
         REBOOT_EFFECTS[String(reboot)] ?? "may be REBOOTED",
     ];
-    return `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
+    const text = `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
+    return { text, impact: reboot === "never" ? "drain" : "reboot" };
 }
 
-function repairEffect({ status, drift, role }: NodeOutputs): string | undefined {
-    if (status === "joining") return "the interrupted join is resumed";
-    if (needsRebuild(drift))
-        return `${role === "worker" ? "removed" : "removed from etcd"}, ERASED and joined again, unless it has recovered`;
-    const needsRepair = drift.some(({ kind }) => kind !== "upgrade-pending" && kind !== "maintenance-pending");
-    return needsRepair ? "checked and repaired, which may restart k0s" : undefined;
+function repairEffect({ status, drift, role }: NodeOutputs): Announcement | undefined {
+    if (status === "joining") return { text: "the interrupted join is resumed", impact: "restart" };
+    if (selectRepairs(drift).length === 0) return undefined;
+    const impact = repairImpactOf(drift);
+    if (impact === undefined) return { text: "checked and repaired, which may restart k0s", impact: "restart" };
+    const texts: Readonly<Record<Impact, string>> = {
+        none: "repaired without a restart",
+        runtime: "repaired; containerd restarts",
+        restart: `repaired; ${RESTART_EFFECT}`,
+        drain: "drained and repaired; k0s restarts",
+        reboot: "drained, repaired and REBOOTED",
+        erase: `${role === "worker" ? "removed" : "removed from etcd"}, ERASED and joined again`,
+    };
+    return { text: impact === "none" ? texts.none : `${texts[impact]}, unless it has recovered`, impact };
 }
 
 /** The warning for a change of `k0s.version` that will not be applied to this node. */

@@ -26,6 +26,7 @@ import { failOnChangedHostKey, reportObstacles, reportSkippedHost, reportUnredir
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
 import { optionsOf } from "../model/options/defaults";
+import { postponedWarning } from "../decide/rollout/update-impact";
 
 /** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";
@@ -75,6 +76,10 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 earlierSteps: earlierChanges.unpredictedResources,
                 isHostUnreachable: host === undefined,
             };
+            if (isRefusal(plan) && plan.unannounced !== undefined) {
+                report.warn(`the update would be deferred: ${plan.what}. To include it, run \`pulumi up --refresh\`.`);
+                return true;
+            }
             if (isRefusal(plan)) {
                 if (failOnChangedHostKey(check, UPDATE_SUBJECT, facts, plan)) return false;
                 // "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes.
@@ -86,6 +91,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             }
             if (plan.kind === "update-in-place") reportObstacles(check, facts, findTurnObstacles(facts, plan));
             if (report.failure !== undefined) return false;
+            if (plan.kind === "update-in-place" && plan.postponed) report.warn(postponedWarning(plan.postponed));
             const planSummary = {
                 subject: UPDATE_SUBJECT,
                 host: inputs.host,

@@ -17,9 +17,11 @@ export function describeWork(
         rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,
         maintenance && describeMaintenance(maintenance, nodeName),
     ].filter((part) => part !== undefined);
-    if (work.length > 0) return work.join(" and ");
     const { edited, drift } = separateEdits(facts, repair.drift, inputChanges);
-    if (edited.length > 0) work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
-    if (drift.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(drift)}`);
+    // The upgrade or maintenance covers the drift of its own interruption.
+    const repaired = work.length > 0 ? drift.filter(({ kind }) => kind === "other") : drift;
+    if (edited.length > 0 && work.length === 0)
+        work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
+    if (repaired.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(repaired)}`);
     return work.join(" and ") || `${nodeName} is healthy and can be updated`;
 }

@@ -34,8 +34,8 @@ import { isBehind } from "../state/worker-settings";
 import {
     effectOfCascade,
     effectOfReplacement,
-    effectOfUpdate,
-    expectedDisruption,
+    type Announcement,
+    announceUpdate,
     ignoredVersionWarning,
     outageWarning,
     LOST_HOST_EFFECT,
@@ -56,6 +56,9 @@ import { listedControllerHosts, HostListReview } from "./review-host-lists";
 import { precedesThirdController, THIRD_CONTROLLER_WARNING } from "./second-run";
 import { directoryWarnings, reviewSettings } from "./settings";
 import { optionsOf } from "../model/options/defaults";
+import { repairImpactOf } from "../model/drift";
+import { permits } from "../model/rollout/impact";
+import { RedirectReview } from "./redirects";
 
 const CASCADE_ORDER: ReplacementOrder = { deletesFirst: true, isCertain: true };
 
@@ -69,6 +72,7 @@ export function reviewOf(run: Run): ChangeReview {
 
 class ChangeReview {
     private readonly hostListReview: HostListReview;
+    private readonly redirects = new RedirectReview();
     /** The keys (`resourceKeyOf`) of the resources whose `check` has run. */
     private readonly reviewedResources = new Set<string>();
     /** The nodes that are deleted in a cascade, by resource key. */
@@ -94,8 +98,11 @@ class ChangeReview {
         this.warnOfWaiver(inputs);
         if (kind === "controller" && !("owner" in olds)) await recallPreviousControllers(this.run, inputs);
         // Pulumi does not call a provider to preview deletes, so they are found by comparing the state with the program.
-        for (const change of await this.hostListReview.afterCheck(olds, inputs))
+        for (const change of await this.hostListReview.afterCheck(olds, inputs)) {
+            if (change.action === "delete" && change.kind === "controller")
+                this.redirects.addDeparting({ host: change.host, ...change.storedOutputs });
             await this.runLivePreview(change, inputs);
+        }
         await this.warnOfDroppedCreates(inputs);
         const cascade = this.cascadeDeletes.get(key);
         // Validate a cascade only in a preview. In `pulumi up`, the old node has already been deleted by now.
@@ -167,12 +174,9 @@ class ChangeReview {
             if (result.replaces.length === 0) {
                 // If the cascade does not replace this node, log nothing: Pulumi calls `diff` again after `check`.
                 if (isCascade) return undefined;
-                const followsControllers = isBehind(
-                    old,
-                    this.run.outputs.controllers.revisionOf(old.clusterId),
-                    news["defaults"],
-                );
-                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs({ ...old }, news), followsControllers)}`;
+                const { text, impact } = this.announce(old, news);
+                this.run.outputs.announced.set(old.token, impact);
+                return `${line}. Effect: ${text}`;
             }
             if (isCascade) {
                 const effect = effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER));
@@ -185,16 +189,29 @@ class ChangeReview {
         };
     }
 
+    private announce(old: NodeOutputs, news: RawObject): Announcement {
+        const revision = this.run.outputs.controllers.revisionOf(old.clusterId);
+        return announceUpdate(old, news, changedInputs({ ...old }, news), {
+            followsControllers: isBehind(old, revision, news["defaults"]),
+            redirect: this.redirects.effectOn(old, news),
+        });
+    }
+
     /** Reviews an update or a replacement. A cascade is only recorded, because its new inputs arrive with `check`. */
     async afterDiff(kind: NodeKind, old: NodeOutputs, news: RawObject, result: DiffResult): Promise<void> {
-        if (!result.changes || hasNewerSchema(old)) return;
+        if (hasNewerSchema(old)) return;
         const isChecked = this.intentOf(news) !== undefined;
         const isReplaced = result.replaces.length > 0;
         if (!isChecked) {
             if (isReplaced && containsUnknown(news)) this.cascadeDeletes.set(resourceKeyOf(old), { old, result });
             return;
         }
-        if (isReplaced) await this.reviewReplacement(kind, old, news, result, this.orderOf(news, result));
+        if (kind === "controller" && isReplaced) this.redirects.addDeparting({ ...old });
+        if (kind === "worker" && !isReplaced && (!result.changes || this.redirects.effectOn(old, news) === undefined))
+            this.redirects.addWorker(old);
+        // Pulumi also updates an unchanged resource if its last update has failed.
+        if (!result.changes) this.run.outputs.announced.set(old.token, "none");
+        else if (isReplaced) await this.reviewReplacement(kind, old, news, result, this.orderOf(news, result));
         else await this.reviewUpdate(kind, old, news);
     }
 
@@ -242,10 +259,11 @@ class ChangeReview {
             logOf(news).warn(warning);
         const versionWarning = ignoredVersionWarning(old, news);
         if (versionWarning !== undefined) logOf(news).warn(versionWarning);
-        if (kind === "controller") this.warnOfTooFewVoters(old, news, changed);
+        if (kind === "controller") this.warnOfTooFewVoters(old, news);
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(objectOrEmpty(news["k0s"])["version"], old.k0sVersion);
-        if (mayUpgrade || old.status !== "ready" || !isStateOnlyChange(changed))
+        const restarts = this.run.outputs.announced.get(old.token) !== "none";
+        if (mayUpgrade || restarts || old.status !== "ready" || !isStateOnlyChange(changed))
             await this.runLivePreview({ action: "update", kind, inputs: news, old }, news);
         else if (this.intentOf(news)?.phase === "preview" && this.onlyStores(old, news, changed))
             this.run.rolloutOf(old.clusterId).obstacles.recordUnchanged(old);
@@ -258,13 +276,15 @@ class ChangeReview {
         return !needsHost && changed.length > 0 && !changed.includes("adopt") && !changed.includes("upgrade");
     }
 
-    private warnOfTooFewVoters(old: NodeOutputs, news: RawObject, changed: readonly string[]): void {
-        const disruption = expectedDisruption(old, news, changed);
+    private warnOfTooFewVoters(old: NodeOutputs, news: RawObject): void {
+        // Of the repairs, only a restart that is known to be due counts.
+        const drift = repairImpactOf(old.drift) === "restart" ? old.drift : [];
+        const { impact } = this.announce({ ...old, status: "ready", drift }, news);
         const before = new Set([old.host, ...listedControllerHosts({ ...old })].map(normalizeAddress)).size;
         // `[]` leaves out the controllers in the stored inputs, which the program may no longer declare.
-        const outage = outageWarning(disruption, { before, declared: this.maxVoterCount(old, news, []) });
+        const outage = outageWarning(impact, { before, declared: this.maxVoterCount(old, news, []) });
         if (outage !== undefined) logOf(news).warn(outage);
-        if (disruption === "none" || before !== 2 || this.intentOf(news)?.phase !== "preview") return;
+        if (!permits(impact, "restart") || before !== 2 || this.intentOf(news)?.phase !== "preview") return;
         const component = this.run.program.componentOf(parseResourceId(news));
         // The live preview counts the real voters.
         if (precedesThirdController(news["owner"], component) && !isLivePreviewEnabled([news]))

@@ -9,9 +9,8 @@ import {
     refuseFixedSettings,
     settingWarnings,
 } from "../model/settings/changes";
-import { ALLOW_SETTINGS_ENV, type SettingEffect, isReadAtStart } from "../model/settings/table";
+import { ALLOW_SETTINGS_ENV, type SettingEffect } from "../model/settings/table";
 import { effectiveValuesOf } from "../model/settings/values";
-import { usesDynamicConfig } from "../model/machine/flags";
 import type { RawObject } from "../model/raw-object";
 import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";
@@ -34,14 +33,6 @@ export function describeSettingEffects(changes: readonly SettingChange[]): strin
         const names = namesWithEffect(changes, effect);
         return names.length === 0 ? [] : describe(shortList(names));
     });
-}
-
-/** True if k0s takes all the changes from the ClusterConfig object, without a restart. */
-export function isDynamicChange(
-    { installFlags = [] }: Partial<NodeOutputs>,
-    changes: readonly SettingChange[],
-): boolean {
-    return usesDynamicConfig(installFlags) && changes.length > 0 && !changes.some(({ name }) => isReadAtStart(name));
 }
 
 /** Fails if the state shows that a fixed setting changes. In a preview, also warns, and tells the workers' `diff`. */

@@ -2,6 +2,7 @@ import type { NodeObject } from "../model/cluster";
 import type { ObservedOutputs } from "../model/outputs";
 import type { NodeOutputs } from "../state/outputs";
 import { ControllerStates } from "./controller-states";
+import type { Impact } from "../model/rollout/impact";
 
 type NodeName = Pick<NodeObject, "name" | "machineId">;
 
@@ -14,6 +15,8 @@ export class KnownOutputs {
     readonly controllers = new ControllerStates();
     /** By `token`: what `diff` has observed of a node with an unfinished change. Pulumi does not pass that to `update`. */
     readonly refreshed = new Map<string, ObservedOutputs>();
+    /** By `token`: what `diff` has announced for a node that stays. */
+    readonly announced = new Map<string | undefined, Impact>();
     private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */

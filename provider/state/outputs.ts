@@ -1,5 +1,12 @@
 import type { ResourceRow } from "../basics/diagnostics";
-import { type Drift, hasDrift, parseReportedDrift, parseStoredDrift, reportedSentence } from "../model/drift";
+import {
+    type Drift,
+    hasDrift,
+    parseReportedDrift,
+    parseStoredDrift,
+    repairImpactOf,
+    reportedSentence,
+} from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
 import { withNextStep } from "../basics/next-step";
@@ -78,7 +85,12 @@ export function encodeOutputs(outputs: object): Record<string, unknown> {
     const sentences = reported.map((message) => reportedSentence(printable(message)));
     const degraded = sentences.length > 0 &&
         others.status === "ready" && { status: "degraded", state: sentences.join("; ") };
-    const outs = { ...others, ...degraded, drift: others.drift?.map(({ message }) => message).concat(sentences) };
+    const outs = {
+        ...others,
+        ...degraded,
+        drift: others.drift?.map(({ message }) => message).concat(sentences),
+        repairImpact: repairImpactOf(others.drift ?? []),
+    };
     const isBigInt = (value: unknown): boolean => typeof value === "bigint";
     const bigIntReplacer = (_key: string, value: unknown): unknown => (isBigInt(value) ? String(value) : value);
     return JSON.parse(JSON.stringify(outs, containsMatch(outs, isBigInt) ? bigIntReplacer : undefined)) as Record<

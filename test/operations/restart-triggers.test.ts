@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { buildHostReport } from "../../provider/inspect/host-report";
 import { type RawObject, objectOrEmpty } from "../../provider/model/raw-object";
 import { withDryRun } from "../../provider/operations/dry-run";
-import { effectOfUpdate } from "../../provider/preview/effects";
+import { announceUpdate } from "../../provider/preview/effects";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/test-cluster";
@@ -131,9 +131,9 @@ describe("restarting running nodes", function () {
 describe("the preview of restartTriggers", () => {
     it("announces a restart when they change, and none when they are removed", () => {
         const effect = (before: RawObject, after: RawObject): string =>
-            effectOfUpdate(storedOutputs(checkedInputs(before)) as unknown as NodeOutputs, checkedInputs(after), [
+            announceUpdate(storedOutputs(checkedInputs(before)) as unknown as NodeOutputs, checkedInputs(after), [
                 "restartTriggers",
-            ]);
+            ]).text;
         assert.equal(effect({}, RENEW), "k0s restarts without a drain");
         assert.match(effect(RENEW, {}), /k0s keeps running/);
     });

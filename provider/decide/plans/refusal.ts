@@ -2,6 +2,7 @@ import { type Diagnosis, RefusedError, nothingChangedNote } from "../../basics/e
 import type { Topic } from "../../basics/topics";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
+import type { Drift } from "../../model/drift";
 
 /**
  * What a planning function returns instead of a plan if the operation must not proceed, for example because etcd would
@@ -25,6 +26,8 @@ export interface Refusal extends Diagnosis {
     readonly mayResolveInRun?: true;
     /** The workers that would lose the API with this controller. Redirecting them removes the cause. */
     readonly strandedWorkers?: readonly NodeObject[];
+    /** Repairing this drift needs more than `diff` has announced. The update stores it and is deferred; it does not fail. */
+    readonly unannounced?: readonly Drift[];
     /** The node is already partly changed, e.g. by an interrupted run, so the error must not imply otherwise. */
     readonly begun?: boolean;
     /** `advice` already says whether anything was changed, so the error omits the standard note about that. */

@@ -92,6 +92,8 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
     readonly values?: ValueDrift | undefined;
+    /** Omit the drift of a working node that only a restart of k0s repairs. */
+    readonly keepsRunning?: boolean;
     readonly ghosts?: readonly Ghost[];
     /** Every update would be refused now. */
     readonly isClusterBusy?: boolean;

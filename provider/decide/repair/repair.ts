@@ -133,9 +133,12 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
-    const differences = [
+    const serviceDifferences = [
         ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
+    ];
+    const differences = [
+        ...(situation.keepsRunning === true ? [] : serviceDifferences),
         ...findDriftedFiles(marker, host.files, files)
             .filter((path) => situation.values?.keptFiles.includes(path) !== true)
             .map((path) => `file ${path} differs from the program`),
@@ -164,7 +167,7 @@ function planValueRepair({ values }: RepairSituation, scenario: Scenario): Repai
 function planPendingSettings(situation: RepairSituation): Repair {
     const { host, cluster, nodeName } = situation;
     const names = listSettingsToLoad(findNodeOfHost(host, cluster, nodeName), situation, k0sUnitOf(host)?.args ?? []);
-    if (names.length === 0) return NO_REPAIR;
+    if (names.length === 0 || situation.keepsRunning === true) return NO_REPAIR;
     const drift = [otherDrift(`k0s must restart to load ${shortList(names)}`)];
     return { ...NO_REPAIR, drift, action: "adopt", loadsSettings: true };
 }

@@ -18,6 +18,7 @@ import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlag
 import { findFailingProcesses } from "../host/processes";
 import { mergeUnitArgs } from "../host/unit-flags";
 import { ownershipMarkerOf } from "../identity/identity";
+import { type Impact, permits } from "../../model/rollout/impact";
 
 /** The configuration changes that an update must apply. Repairs of a broken node are planned separately (`Repair`). */
 export interface Changes {
@@ -61,8 +62,18 @@ export type UpdateWork = "repair" | "redirect" | "ordinary" | "prepared";
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 
-/** Compares the inputs with the state and the host. Without `inputChanges`, the inputs count as unchanged. */
-export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges?: InputChanges): Changes {
+/**
+ * Compares the inputs with the state and the host. Without `inputChanges`, the inputs count as unchanged. A manual edit
+ * is left alone if undoing it would exceed `limit`.
+ */
+export function computeChanges(
+    inputs: NodeInputs,
+    host: HostFacts,
+    inputChanges?: InputChanges,
+    limit?: Impact,
+): Changes {
+    const keptFiles = listKeptDropIns(inputs, host, limit);
+    const isWritten = (path: string): boolean => !keptFiles.includes(path);
     const { previous = inputs, changed = [], requestsRestart = false } = inputChanges ?? {};
     // The role "controller" runs no kubelet, and so has no Kubernetes Node.
     const hasNode = inputs.role !== "controller";
@@ -70,18 +81,22 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
     // Only files that pulumi-mke wrote can drift. A node that was installed by other means and then adopted therefore
     // gets no files until the `files` input changes.
     const files =
-        changed.includes("files") || findDriftedFiles(ownershipMarkerOf(host), host.files, inputs.files).length > 0;
+        changed.includes("files") ||
+        findDriftedFiles(ownershipMarkerOf(host), host.files, inputs.files).some(isWritten);
     const unapplied = inputChanges === undefined ? [] : findUnappliedSettings(host, inputs);
     // If the update only repairs drift, applying the program's settings is all that it can do for a failing process.
     const repairsProcess = changed.length === 0 && findFailingProcesses(host).length > 0;
     const stored = repairsProcess
         ? settingsWithVariables(previous)
         : inputChanges && previousSettingsIfChanged({ ...inputChanges, changed: [...changed, ...unapplied] });
-    const settings = settingsToReplace(inputs, host, stored && withAppliedSettings(stored, host, inputs.owner));
+    const settings = settingsToReplace(inputs, host, stored && withAppliedSettings(stored, host, inputs.owner), limit);
     return {
         previous,
         files,
-        dropIns: files && hasNode && pathsWithChangedContent(host.files, inputs.files).some(isContainerdDropIn),
+        dropIns:
+            files &&
+            hasNode &&
+            pathsWithChangedContent(host.files, inputs.files).filter(isWritten).some(isContainerdDropIn),
         settings,
         settingsRestart:
             settings !== undefined &&
@@ -90,6 +105,14 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && (!isDeepStrictEqual(previous.taints, inputs.taints) || unapplied.includes("taints")),
     };
+}
+
+/** The edited containerd drop-ins, unless the update may restart containerd. */
+export function listKeptDropIns({ role, files }: NodeInputs, host: HostFacts, limit: Impact | undefined): string[] {
+    if (role === "controller" || permits(limit, "runtime")) return [];
+    return pathsWithChangedContent(host.files, files).filter(
+        (path) => isContainerdDropIn(path) && path in files && ownershipMarkerOf(host)?.files?.[path] !== undefined,
+    );
 }
 
 /** A plain restart is recorded as a reconfiguration that changes no settings. */
@@ -126,11 +149,13 @@ function settingsToReplace(
     inputs: NodeInputs,
     host: HostFacts,
     oldSettings: StoredNodeSettings | undefined,
+    limit: Impact | undefined,
 ): StoredNodeSettings | undefined {
     const marker = ownershipMarkerOf(host);
     const args = host.units[nodeKindOf(inputs.role)]?.args;
     const isSettingsChange = marker?.operation?.kind === RECONFIGURE && !isRestartOnlyOperation(marker.operation);
     const interrupted = isSettingsChange ? marker.operation : undefined;
+    if (interrupted === undefined && !permits(limit, "restart")) return oldSettings;
     // Both functions name the flags that the service has lost, but `findDriftedFlags` returns nothing while an
     // operation is unfinished. An interrupted change of settings must still restore such flags, so it uses
     // `missingFlags`.

@@ -7,7 +7,7 @@ import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
 import { optionsOf } from "../../model/options/defaults";
-import { otherDrift, summarizeDrift } from "../../model/drift";
+import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/program/intent";
@@ -23,7 +23,7 @@ import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { planRebuild } from "../removal/rebuild";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
 import { planNodeRepair } from "../repair/repair";
-import type { Repair } from "../repair/repair-plan";
+import { isNodeWorking, type Repair } from "../repair/repair-plan";
 import { causesDisruption, withoutRepairs, type PendingWork } from "../rollout/change-sequence";
 import type { RolloutSituation } from "../rollout/rollout-blockers";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
@@ -31,7 +31,7 @@ import { departingControllers, exemptDeparting } from "../removal/departing-node
 import { isOtherMachine } from "../identity/identity";
 import { mayReclaim } from "../identity/moved-node";
 import { refuseUnreachableHost } from "./add";
-import { computeChanges, type InputChanges } from "./changes";
+import { computeChanges, type InputChanges, listKeptDropIns } from "./changes";
 import {
     type Facts,
     toMatrixSituation,
@@ -42,6 +42,8 @@ import {
 } from "./facts";
 import { type RemovalDecision, refuseIfRemovingHelper } from "./remove";
 import { addressOfNode } from "../join/future-joins";
+import { type Impact, permits } from "../../model/rollout/impact";
+import { impactOf, refuseUnannounced } from "../rollout/update-impact";
 
 /**
  * An in-place update. `TurnPlan` describes the node's part (its "turn") in a rolling restart, upgrade or maintenance.
@@ -49,6 +51,8 @@ import { addressOfNode } from "../join/future-joins";
 export interface NodeUpdate extends TurnPlan, PendingWork {
     /** The update is blocked only until another controller has joined. */
     readonly awaitsControllerJoin?: true;
+    /** The drift that this update leaves, because its repair needs more than `diff` has announced. */
+    readonly postponed?: readonly Drift[];
 }
 
 /**
@@ -66,9 +70,9 @@ export type UpdatePlan = Plan &
 
 /**
  * How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable.
- * `previous` holds the inputs of the last successful run.
+ * `previous` holds the inputs of the last successful run. Omits the manual edits whose repair would exceed `limit`.
  */
-export function decideRepair(facts: Facts, previous = facts.inputs): Repair | undefined {
+export function decideRepair(facts: Facts, previous = facts.inputs, limit?: Impact): Repair | undefined {
     const { host, cluster, inputs, api, run } = facts;
     // If this run removes the controller that a worker uses as its API server, the worker must be pointed at another
     // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
@@ -85,7 +89,8 @@ export function decideRepair(facts: Facts, previous = facts.inputs): Repair | un
         .filter(({ owner }) => !undecidedOwners.includes(owner))
         .flatMap(({ peerAddress }) => peerAddress ?? []);
     if (host === undefined) return undefined;
-    const values = facts.actualValues && decideValueDrift({ ...facts, host }, previous);
+    const mayRestart = permits(limit, "restart");
+    const values = facts.actualValues && decideValueDrift({ ...facts, host }, previous, mayRestart);
     return planNodeRepair({
         ...inputs,
         ...facts,
@@ -94,7 +99,8 @@ export function decideRepair(facts: Facts, previous = facts.inputs): Repair | un
         host,
         mayReclaim: mayReclaim(facts),
         departingAddresses,
-        values,
+        keepsRunning: !mayRestart,
+        values: values && { ...values, keptFiles: [...values.keptFiles, ...listKeptDropIns(inputs, host, limit)] },
     });
 }
 
@@ -112,7 +118,7 @@ export function decideUpdate(
     edit?: InputChanges,
     replacement?: ReplacementContext,
 ): UpdatePlan | Refusal {
-    const decide = (assumedFacts: Facts): UpdatePlan | Refusal => decideNodeUpdate(assumedFacts, edit);
+    const decide = (assumedFacts: Facts): UpdatePlan | Refusal => decideAnnouncedUpdate(assumedFacts, edit);
     if (replacement === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
     const plan = decideWithoutDeadNodes(facts, replacement, decide, justifiesRemovingDeadNodes);
     return deferRestartIfJoinPending(plan, facts);
@@ -142,21 +148,58 @@ function deferRestartIfJoinPending(plan: UpdatePlan | Refusal, facts: Facts): Up
     };
 }
 
+/** Keeps the update within what its `diff` has announced: it leaves manual edits alone, or else is deferred (safety.md 42). */
+function decideAnnouncedUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
+    const { announced } = facts.run;
+    const whole = decideNodeUpdate(facts, edit);
+    if (isRefusal(whole)) return whole;
+    const impact = impactOf(whole, facts.requested);
+    // A broken node may need the declared values to recover.
+    const mayLeaveEdits = whole.kind === "update-in-place" && isNodeWorking(whole.repair);
+    const plan = mayLeaveEdits && !permits(announced, "restart") ? decideNodeUpdate(facts, edit, announced) : whole;
+    if (isRefusal(plan)) return plan;
+    if (!permits(announced, impactOf(plan, facts.requested)))
+        return { ...refuseUnannounced(whole.drift, impact), ...recheckOf(whole) };
+    const postponed = whole.drift
+        .filter(({ message }) => plan.drift.every((repaired) => repaired.message !== message))
+        .map((entry) => ({ ...entry, impact }));
+    return plan.kind === "update-in-place" && postponed.length > 0 ? { ...plan, postponed } : plan;
+}
+
+/** What an update with unchanged inputs would do to the node. Undefined if only that update can find out. */
+export function predictRepairImpact(facts: Facts): Impact | undefined {
+    const plan = decideNodeUpdate(facts, {
+        previous: facts.inputs,
+        changed: [],
+        requestsRestart: false,
+        work: "repair",
+    });
+    if (isRefusal(plan)) return undefined;
+    const impact = impactOf(plan, facts.inputs);
+    if (plan.kind !== "update-in-place" || permits(impact, "restart")) return impact;
+    // Only the host's files show whether such settings need a restart.
+    const comparesFiles = plan.changes.settings !== undefined && plan.repair.action !== "start";
+    return comparesFiles || plan.drift.some(({ kind }) => kind !== "other") ? undefined : impact;
+}
+
 /** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */
-function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
+function decideNodeUpdate(facts: Facts, edit?: InputChanges, limit?: Impact): UpdatePlan | Refusal {
     return decideWithGuards<UpdatePlan>(facts, ({ host }) => {
         if (facts.hasHostKeyMismatch === true) return refuseOtherHostKey(facts);
-        const repair = decideRepair(facts, edit?.previous);
+        const repair = decideRepair(facts, edit?.previous, limit);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
         if (repair.action === "fail") return refuseRepair(facts, repair);
         if (repair.action === "finish") return { kind: "finish", drift: repair.drift, ...recheckOf(repair) };
         if (repair.action === "rebuild") return planUpdateByRebuild(facts, repair);
-        return planUpdateInPlace(facts, host, repair, edit);
+        return planUpdateInPlace(facts, host, repair, edit, limit);
     });
 }
 
 /** Whether the drift may be transient, and for how long to observe the node again before acting on the plan. */
-function recheckOf({ shouldRecheck, recheckSeconds }: Repair): { shouldRecheck: boolean; recheckSeconds?: number } {
+function recheckOf({ shouldRecheck, recheckSeconds }: Repair | Plan): {
+    shouldRecheck: boolean;
+    recheckSeconds?: number;
+} {
     return { shouldRecheck, ...omitUndefined({ recheckSeconds }) };
 }
 
@@ -168,9 +211,15 @@ function planUpdateByRebuild(facts: Facts, repair: Repair): UpdatePlan | Refusal
     return { kind: "rebuild", removal, drift: repair.drift, ...recheckOf(repair) };
 }
 
-function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?: InputChanges): UpdatePlan | Refusal {
+function planUpdateInPlace(
+    facts: Facts,
+    host: HostFacts,
+    repair: Repair,
+    edit?: InputChanges,
+    limit?: Impact,
+): UpdatePlan | Refusal {
     const { inputs, requested, run } = facts;
-    const edited = withRestoredValues(computeChanges(inputs, host, edit), inputs, repair.values);
+    const edited = withRestoredValues(computeChanges(inputs, host, edit, limit), inputs, repair.values);
     const changes = { ...edited, restart: edited.restart || repair.loadsSettings === true };
     const wayBack = planRollback(host, requested);
     const rollback = wayBack?.kind === "rollback" ? wayBack : undefined;

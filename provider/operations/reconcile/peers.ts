@@ -7,6 +7,7 @@ import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
 import { findDependentInputs, validDependentInputs } from "./dependents";
 import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
 import { isConnectionLost } from "./retry-policy";
+import { permits } from "../../model/rollout/impact";
 
 /** Each unreachable worker costs a connection timeout, so only this many are tried for each one that is needed. */
 const ATTEMPTS_PER_WORKER = 2;
@@ -66,6 +67,7 @@ async function openPeer(run: Run, operation: Operation, state: NodeOutputs): Pro
         token,
         peerAddress,
         component: run.program.lifecycleOf(inputs).component,
+        keepsRunning: !permits(run.outputs.announced.get(token), "restart"),
         progress: newProgress(state.installedBinary),
         hasSecretCommands: run.program.hasSecretCommands(inputs),
     };

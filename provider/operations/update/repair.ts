@@ -45,6 +45,8 @@ import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { applyTurn, blockedTurnOf, type BlockedTurn, type QueuedTurn, rolloutQueueOf } from "./rollout-turn";
 import { optionsOf } from "../../model/options/defaults";
+import { refuseUnannounced } from "../../decide/rollout/update-impact";
+import { UnannouncedRestart } from "../../pipelines/announced-restart";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
@@ -134,6 +136,8 @@ export function repairTask(
                 try {
                     return findRequiredQueue({ ...round, plan }) ?? applied(await applyTurn({ ...round, plan }));
                 } catch (error) {
+                    if (error instanceof UnannouncedRestart)
+                        return { ...refuseUnannounced(plan.drift, "restart"), kind: "blocked" };
                     // `isResumed`: an earlier run changed the node, which has not passed its health checks since.
                     if (plan.isVoluntary || plan.isResumed) onFailedTurn(error);
                     throw error;
@@ -162,6 +166,7 @@ function planAttempt(
         return { kind: "store", shouldRecheck: false };
     const replacementContext = facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts);
     const plan = decideUpdate(facts, inputChanges, replacementContext);
+    if (plan.kind === "refuse" && plan.unannounced !== undefined) return { ...plan, kind: "blocked" };
     if (plan.kind === "refuse" || !hasTurn) return plan;
     if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
         return blockedTurnOf(facts, plan) ?? plan;

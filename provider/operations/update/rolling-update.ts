@@ -14,7 +14,7 @@ import { documentPath } from "../../basics/docs-path";
 import { toRefusedError } from "../../decide/plans/refusal";
 import { describeRolloutStop } from "../../decide/rollout/rollout-blockers";
 import { expandControllers } from "../../inputs/controllers";
-import { type DriftKind, driftOf, hasDrift } from "../../model/drift";
+import { type DriftKind, driftOf, hasDrift, summarizeDrift } from "../../model/drift";
 import { imageBundlesOf, isImageBundle } from "../../model/machine/image-bundles";
 import { type StoredInputs, nodeKindOf } from "../../model/inputs";
 import { isOlder } from "../../model/versions/k0s-version";
@@ -106,10 +106,13 @@ async function updateOrDefer(update: RollingUpdate, work: Exclude<UpdateWork, "p
         if (result.outs.status === "unreachable") rollout.obstacles.recordUnchanged(olds);
         return result;
     }
-    participant.log.warn(`update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`);
+    const { what, unannounced: drift } = result;
+    const advice = drift ? "the next `pulumi up` announces and runs it" : "run `pulumi up` again afterwards";
+    participant.log.warn(`update deferred: ${what.replace(/\.$/, "")}; ${advice}`);
     // Keep the old values of the unapplied inputs in the state, so that the next `diff` finds the changes again.
     const { outs } = storeInputs({ ...update, newInputs: revertUnappliedInputs(newInputs, olds) });
-    return { kind: "finished", outs: withDriftOnce(outs, driftOf("update-deferred")) };
+    const found = drift && ({ status: "degraded", state: summarizeDrift(drift), drift } as const);
+    return { kind: "finished", outs: withDriftOnce({ ...outs, ...found }, driftOf("update-deferred")) };
 }
 
 /** Runs an upgrade or a maintenance: prepare → wait for the turn → apply the change, or else defer it. */

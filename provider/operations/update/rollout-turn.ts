@@ -41,6 +41,8 @@ import { finishOperation } from "../observed-outputs";
 import { hostOperationOf } from "../reconcile/operation";
 import { isConnectionLost } from "../reconcile/retry-policy";
 import type { ReconcileRound } from "../reconcile/task";
+import { postponedWarning } from "../../decide/rollout/update-impact";
+import { permits } from "../../model/rollout/impact";
 
 /** API servers can fail their health check briefly after another controller's restart. */
 const API_RECOVERY_SECONDS = 10;
@@ -49,7 +51,7 @@ const API_RECOVERY_SECONDS = 10;
  * The plan for an update that cannot proceed yet, for example because another node is unhealthy. The update is planned
  * again once it holds its lock (a Lease), because no other controller can be joining or leaving then.
  */
-export interface BlockedTurn extends Plan {
+export interface BlockedTurn extends Plan, Pick<Refusal, "unannounced"> {
     readonly kind: "blocked";
     /** Why the change is blocked, with any advice for the user. */
     readonly what: string;
@@ -127,13 +129,18 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     // While an upgrade is pending, `facts.inputs` may still have the old k0s version. `facts.requested` has the inputs
     // exactly as the program specifies them.
     const inputs = hasUpgradeOrMaintenance(plan) ? facts.requested : facts.inputs;
+    const keepsRunning = !permits(facts.run.announced, "restart") && plan.repair.action !== "start";
     return hostOperationOf(
         {
             ...round,
             usesDefaultPool: usesDefaultPool(plan, inputs),
             departingNodeNames: departingNodes(facts).nodeNames,
         },
-        { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } }, valueChanges: plan.repair.values },
+        {
+            inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } },
+            valueChanges: plan.repair.values,
+            keepsRunning,
+        },
     );
 }
 
@@ -226,6 +233,8 @@ function reportUnfinishedWork(
     const keepsProcesses = isNodeWorking(plan.repair) && !causesDisruption(plan.sequence, "restart");
     if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
     for (const { message } of drift) operation.log.warn(message);
+    if (plan.postponed !== undefined) operation.log.warn(postponedWarning(plan.postponed));
+    drift.push(...(plan.postponed ?? []));
     if (plan.staysInMaintenance) drift.push(driftOf("maintenance-interrupted"));
     // The probe after the update has checked the next start again.
     const outdated = plan.repair.nextStart?.problems.map(({ message }) => message) ?? [];

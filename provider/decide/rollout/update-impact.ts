@@ -1,0 +1,71 @@
+/**
+ * Compares an update's plan with what its `diff` has announced (safety.md 42). For example, a commit adds a label, and
+ * an administrator has edited k0s.yaml since the last refresh. Restoring the file needs a restart that nobody has seen
+ * in a preview, so the update applies the label and stores the edit as drift.
+ */
+import { type Drift, otherDrift } from "../../model/drift";
+import { RECONFIGURE } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { type Impact, isDynamicChange, worstImpact } from "../../model/rollout/impact";
+import { compareDeclaredSettings } from "../../model/settings/changes";
+import { settingsOf } from "../host/applied-inputs";
+import { ownershipMarkerOf } from "../identity/identity";
+import { type Refusal, refuse } from "../plans/refusal";
+import type { Repair } from "../repair/repair-plan";
+import type { UpdatePlan } from "../tasks/update";
+import { planChangeSequence } from "./change-sequence";
+
+type InPlacePlan = UpdatePlan & { readonly kind: "update-in-place" };
+
+const NEEDS: Readonly<Record<Impact, string>> = {
+    none: "an update",
+    runtime: "a restart of containerd",
+    restart: "a restart of k0s",
+    drain: "a drain",
+    reboot: "a reboot",
+    erase: "a rebuild of the node",
+};
+
+export function impactOf(plan: UpdatePlan, inputs: NodeInputs): Impact {
+    if (plan.kind !== "update-in-place") return plan.kind === "rebuild" ? "erase" : "restart";
+    const { isPreventive: _, ...repair } = plan.repair;
+    const changes = { ...plan.changes, settingsRestart: restartsForSettings(plan, inputs) };
+    const impacts = planChangeSequence({ ...plan, repair, changes }, inputs).map(
+        ({ disruption }): Impact => disruption,
+    );
+    if (plan.drain) impacts.push("drain");
+    if (repair.staleApiServer !== undefined && !precedesRemoval(plan.repair)) impacts.push("restart");
+    return worstImpact(repair.action === "start" ? impacts.filter((impact) => impact === "reboot") : impacts);
+}
+
+/** A controller's departure announces the redirects of its workers, which permit no other work (preview/redirects.ts). */
+export function precedesRemoval({ isPreventive, staleApiServer }: Repair): boolean {
+    return isPreventive === true && staleApiServer?.isRetired !== true;
+}
+
+function restartsForSettings(
+    { host, changes: { settings, settingsRestart } }: InPlacePlan,
+    inputs: NodeInputs,
+): boolean {
+    if (settings === undefined) return false;
+    const record = ownershipMarkerOf(host)?.operation;
+    if (record?.kind === RECONFIGURE && record.restart === true) return true;
+    const edits = compareDeclaredSettings(settings, settingsOf(inputs));
+    return settingsRestart && !isDynamicChange(host.units.controller?.args ?? [], edits);
+}
+
+/** The whole update waits for the next run, whose `diff` announces `impact` because of the stored drift. */
+export function refuseUnannounced(found: readonly Drift[], impact: Impact): Refusal {
+    const drift = found.length > 0 ? found : [otherDrift("the host differs from the stored inputs")];
+    const unannounced = drift.map((entry) => ({ ...entry, impact }));
+    return { ...refuse(describeUnannounced(unannounced), []), unannounced };
+}
+
+export function describeUnannounced(drift: readonly Drift[]): string {
+    const need = NEEDS[worstImpact(drift.flatMap(({ impact }) => impact ?? []))];
+    return `${drift.map(({ message }) => message).join("; ")}. The repair needs ${need}, which this run has not announced`;
+}
+
+export function postponedWarning(drift: readonly Drift[]): string {
+    return `${describeUnannounced(drift)}, so it is left to the next \`pulumi up\`. To keep a manual edit, put its value into the program first.`;
+}

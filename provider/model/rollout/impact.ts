@@ -1,0 +1,25 @@
+/** An update may do to its node only what its `diff` has announced (safety.md 42). */
+import { usesDynamicConfig } from "../machine/flags";
+import { isReadAtStart } from "../settings/table";
+
+/**
+ * What an update does to its node, from the least to the most disruptive. "runtime" restarts containerd, and "restart"
+ * a running k0s. Starting a stopped k0s counts as "none". The state stores these names.
+ */
+export const IMPACTS = ["none", "runtime", "restart", "drain", "reboot", "erase"] as const;
+
+export type Impact = (typeof IMPACTS)[number];
+
+/** `announced` is undefined outside a Pulumi update, as in `inspect`, where a plan has no limit. */
+export function permits(announced: Impact | undefined, needed: Impact): boolean {
+    return announced === undefined || IMPACTS.indexOf(needed) <= IMPACTS.indexOf(announced);
+}
+
+export function worstImpact(impacts: readonly Impact[]): Impact {
+    return IMPACTS.findLast((impact) => impacts.includes(impact)) ?? "none";
+}
+
+/** True if k0s takes all the changes from the ClusterConfig object, without a restart. */
+export function isDynamicChange(flags: readonly string[], changes: readonly { readonly name: string }[]): boolean {
+    return usesDynamicConfig(flags) && changes.length > 0 && !changes.some(({ name }) => isReadAtStart(name));
+}
