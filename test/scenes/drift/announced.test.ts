@@ -19,7 +19,7 @@ const MANUAL_EDITS = [
     {
         name: "--debug",
         inputs: { installFlags: ["--debug"] },
-        make: (host: SimHost) => editUnit(host, (text) => text.replace(/ --debug\S*/, "")),
+        make: (host: SimHost) => editUnit(host, (text) => text.replace(/ --debug\S*/, " --debug=false")),
     },
     {
         name: "environment",
