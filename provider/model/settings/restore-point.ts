@@ -1,0 +1,51 @@
+import type { HostMarker } from "../host";
+
+/** Readable only by root. It is separate from the marker, which every probe transfers, and which has no variables. */
+export const RESTORE_POINT_PATH = "/etc/pulumi-mke/restore-point.json";
+
+/** All that is needed to undo a controller's change over SSH. It stays on the host until the change is verified (safety.md 39). */
+export interface RestorePoint {
+    readonly host: string;
+    /** The changed settings and files, each with the origin of its new value. */
+    readonly changes: readonly { readonly name: string; readonly isRepair: boolean }[];
+    /** Identifies the inputs that the change applies. */
+    readonly inputsHash: string;
+    /** k0s.yaml, the service and its environment. Absent if the change restarts nothing. */
+    readonly settings?: readonly { readonly path: string; readonly content: string | undefined }[];
+    readonly files: readonly SavedFile[];
+    readonly marker: Pick<HostMarker, "applied" | "flags" | "environment">;
+    /** The addresses of the other etcd members. */
+    readonly peers: readonly string[];
+    readonly hadSpaceAlarm: boolean;
+    readonly databaseBytes: number;
+}
+
+/** The earlier state of an entry of `files`. */
+export interface SavedFile {
+    readonly path: string;
+    readonly base64: string;
+    readonly mode: number;
+    readonly user: string;
+    readonly group: string;
+    readonly markerEntry: string;
+}
+
+export interface WriteFailure {
+    readonly kind: "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects";
+    readonly reason: string;
+    /** A `performance.now()` value. */
+    readonly at: number;
+}
+
+/** The test writes through a controller since its change, or since the rollback. */
+export interface WriteWatch {
+    readonly point: RestorePoint;
+    readonly isRestored: boolean;
+    /** Since the last success. */
+    failures: WriteFailure[];
+    succeededAt?: number;
+    isOutage?: boolean;
+    isRollbackTried?: true;
+    /** The API server has responded, and so may have encrypted objects with its new settings. */
+    hasServed?: true;
+}
