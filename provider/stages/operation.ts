@@ -19,6 +19,7 @@ import type { FinishedMove, PlannedMove } from "../model/drains/volume-moves";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import type { ClaimToRecreate } from "../model/drains/workloads";
 import type { Handover } from "../model/drains/handover";
+import type { WriteWatch } from "../model/settings/restore-point";
 
 /**
  * The context that all steps ("stages") of a node's create, update or delete share.
@@ -167,6 +168,8 @@ export interface PeerController {
 
 /** Mutable state that the stages update as the operation runs. */
 export interface Progress {
+    /** Set while a controller's change can be undone from its restore point. */
+    writeWatch?: WriteWatch | undefined;
     /**
      * The operation has started to apply its plan, and may have changed the node or the cluster. From then on, a
      * transient error fails the operation instead of causing a retry.
