@@ -11,11 +11,12 @@ import { nodeKey } from "./model/program/owner";
 import { previewsLive } from "./model/program/preview-mode";
 import { parseResourceId } from "./run/program";
 import type { DiffResult } from "./state/diff";
-import { asKnownString, type RawObject, UNKNOWN } from "./model/raw-object";
+import { asKnownString, containsUnknown, type RawObject, UNKNOWN } from "./model/raw-object";
 import { TOKEN_INPUT, withoutHiddenInputs } from "./model/program/hidden-inputs";
 import type { NodeOutputs } from "./state/outputs";
 import { withoutDuplicateError } from "./basics/duplicate-error";
 import type { UpdateResult } from "./operations/update/update-attempt";
+import { printDrift } from "./run/print-drift";
 import type { Run } from "./run/run";
 import { withGhostRemoval } from "./state/ghost-removal";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
@@ -79,12 +80,17 @@ function pendingTokenOf(run: Run, olds: RawObject, inputs: RawObject): RawObject
 }
 
 async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
-    const olds = withGhostRemoval(await withUnfinishedChanges(run, id, await withMovedHost(run, stored, news), news));
+    const olds = await withDueWork(run, id, await withMovedHost(run, stored, news), news);
     const migratedOlds = load.state().readNodeOutputs(olds);
+    // Only a refresh and a cascading delete call `diff` without a `check`, and only the latter passes unknown values.
+    const isRefresh = !isChecked(run, news) && !containsUnknown(news);
+    // The line that announces an update names the drift that it repairs.
+    printDrift(run, isRefresh ? migratedOlds : { ...migratedOlds, drift: [] });
+    const log = isRefresh && migratedOlds.drift.length > 0 ? silentLog : undefined;
     recordPermissions(kind, run, olds, news);
     const review = load.review().reviewOf(run);
     const revision = run.outputs.controllers.revisionOf(migratedOlds.clusterId);
-    const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news), revision);
+    const result = load.diff().diff(olds, news, log, review.createExplainer(migratedOlds, news), revision);
     recordInRun(run, { ...migratedOlds });
     await requireSupportedChange(olds, migratedOlds, news, result);
     recordDiff(kind, run, migratedOlds, news, result);
@@ -94,7 +100,8 @@ async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, new
     // instead, `pulumi up --continue-on-error` would hang.
     if (review.isAboutToDelete(news, result))
         await trackOperation(() => load.deleteFirst().prepareReplacement(run, migrate(run, olds)));
-    return result;
+    // In a refresh, `changes` plans no update. It only makes `--expect-no-changes` fail.
+    return isRefresh && migratedOlds.reported !== undefined ? { ...result, changes: true } : result;
 }
 
 async function create(kind: NodeKind, run: Run, inputs: RawObject): Promise<{ id: string; outs: RawObject }> {
@@ -185,8 +192,13 @@ async function refresh(run: Run, id: string, outs: RawObject): Promise<{ id?: st
     const storedOutputs = migrate(run, outs);
     const { id: refreshedId, props } = await trackOperation(() => load.read().read(run, id, storedOutputs));
     // A result without an ID makes Pulumi remove the resource from its state.
-    if (refreshedId === undefined || props === undefined) return {};
-    return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
+    if (refreshedId === undefined || props === undefined) {
+        logOf(outs).line("drift: the node is gone from its host and from the cluster", "quiet");
+        return {};
+    }
+    const refreshed = withPendingUpgrade(props);
+    printDrift(run, refreshed);
+    return { id: refreshedId, props: load.state().encodeOutputs(refreshed) };
 }
 
 /** Adds `movedTo` to the stored outputs if only a new `host` would replace the node, and that is the node's machine. */
@@ -200,15 +212,16 @@ async function withMovedHost(run: Run, stored: RawObject, news: RawObject): Prom
     return isMoved ? { ...stored, movedTo: news["host"] } : stored;
 }
 
-/** With a live preview, adds what an interrupted run has left on the node to its stored outputs, as drift. */
-async function withUnfinishedChanges(run: Run, id: string, stored: RawObject, news: RawObject): Promise<RawObject> {
-    if (!isChecked(run, news) || !previewsLive(news) || load.migrations().hasNewerSchema(stored)) return stored;
-    const olds = migrate(run, stored);
+/** Adds drift to the stored outputs: a ghost's permitted removal and, with a live preview, what an interrupted run has left. */
+async function withDueWork(run: Run, id: string, stored: RawObject, news: RawObject): Promise<RawObject> {
+    if (!isChecked(run, news) || load.migrations().hasNewerSchema(stored)) return stored;
+    const isLive = previewsLive(news);
+    const olds = isLive ? migrate(run, stored) : load.state().readNodeOutputs(stored);
     const isReplaced = (): boolean => load.diff().diff(stored, news, silentLog).replaces.length > 0;
-    const observed = await load.unfinished().refreshIfUnfinished(run, id, olds, isReplaced);
-    if (observed === undefined) return stored;
-    run.outputs.refreshed.set(olds.token, observed);
-    return load.state().encodeOutputs({ ...olds, ...observed });
+    const observed = isLive ? await load.unfinished().refreshIfUnfinished(run, id, olds, isReplaced) : undefined;
+    if (observed !== undefined) run.outputs.refreshed.set(olds.token, observed);
+    const outs = withGhostRemoval(observed === undefined ? olds : { ...olds, ...observed });
+    return outs === olds ? stored : load.state().encodeOutputs(outs);
 }
 
 /** False in a refresh, which calls `diff` without a `check`. */
@@ -269,6 +282,7 @@ function recordInRun(run: Run, properties: RawObject): void {
 function recordAndEncodeOutputs(run: Run, outs: NodeOutputs): RawObject {
     run.outputs.remember(outs, { isResult: true });
     run.program.recordApplied(outs);
+    printDrift(run, outs);
     return load.state().encodeOutputs(outs);
 }
 

@@ -3,7 +3,8 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { OWNER_ANNOTATION } from "../decide/host/names";
 import { countVoters } from "../decide/plans/plan-common";
 import { toleratesOneFailure } from "../decide/etcd/quorum";
-import { clusterProblems, findGhostReason } from "../decide/health/cluster-health";
+import { clusterProblems } from "../decide/health/cluster-health";
+import { findGhostReason } from "../model/membership/ghost";
 import { describeHeldLocks, listUnfinishedOperations } from "../lock/read-locks";
 import { haveCommonAddress } from "../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../model/cluster";
@@ -26,7 +27,6 @@ export function buildClusterReport(
 ): ClusterReport {
     // The helper is the controller through which the cluster was read.
     const { helperController, members, nodes, now } = cluster;
-    // A ghost is an etcd member without a controller.
     const isGhost = (member: Member): boolean => findGhostReason(member, cluster) !== undefined;
     const describe = (member: Member): MemberReport => buildMemberReport(member, cluster);
     return {

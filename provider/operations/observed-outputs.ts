@@ -31,9 +31,14 @@ const RETRY_INTERVAL_MS = 1000;
 /**
  * Returns the node's outputs after all steps of an operation have succeeded. For a controller, also saves its Pulumi
  * component and protective resource options in an EtcdMember annotation, where a future replacement can read them.
+ * `reported` is the stored drift of that name, which stays if the node cannot be checked.
  */
-export async function finishOperation(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
-    const outputs = await readReadyOutputs(operation, run);
+export async function finishOperation(
+    operation: HostOperation,
+    run: Run,
+    reported?: readonly string[],
+): Promise<ObservedOutputs> {
+    const outputs = await readReadyOutputs(operation, run, reported);
     await settleEffects(operation, "completed", recordsOf(operation.cluster.kube, operation.clusterFacts));
     await recordResourceOptions(operation, outputs.memberId, run.program.lifecycleOf(operation.inputs));
     return outputs;
@@ -44,7 +49,11 @@ export async function finishOperation(operation: HostOperation, run: Run): Promi
  * helper and another controller. If all attempts fail, returns `assumedReadyOutputs` rather than fail a finished
  * change.
  */
-export async function readReadyOutputs(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
+export async function readReadyOutputs(
+    operation: HostOperation,
+    run: Run,
+    reported?: readonly string[],
+): Promise<ObservedOutputs> {
     const { inputs, log } = operation;
     const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
     for (let useOtherHelper = false; ; useOtherHelper = !useOtherHelper) {
@@ -55,7 +64,8 @@ export async function readReadyOutputs(operation: HostOperation, run: Run): Prom
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
             log.line(`${STAGE}: ${reasonOf(error)}`);
-            if (deadline.remaining <= RETRY_INTERVAL_MS) return assumedReadyOutputs(operation);
+            if (deadline.remaining <= RETRY_INTERVAL_MS)
+                return { ...assumedReadyOutputs(operation), ...(reported && { reported }) };
         }
         await sleep(RETRY_INTERVAL_MS);
     }

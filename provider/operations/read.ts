@@ -4,12 +4,14 @@ import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { InvalidYaml } from "../cluster/controller";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
+import { certificateAndEtcdWarnings } from "../decide/health/warnings";
 import { describeFault } from "../decide/host/next-start";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import type { HostFacts } from "../model/host";
+import { isFirstInRun } from "../run/once";
 import type { Run } from "../run/run";
 import { inspectStartFiles } from "../stages/files/start-files";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
@@ -65,9 +67,11 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
         if (!isStillListed) return undefined;
     }
     checkLostDefaults(session, facts);
-    const nodeWarnings = refreshWarnings(facts, plan);
-    for (const warning of nodeWarnings) session.log.warn(warning);
-    for (const warning of await probeClusterWarnings(session, facts)) session.log.warn(warning);
+    const once = (check: string, warnings: string[]): string[] =>
+        warnings.length > 0 && isFirstInRun(session.run, outs.clusterId, check) ? warnings : [];
+    const etcdWarnings = once("etcd", certificateAndEtcdWarnings(undefined, cluster));
+    for (const warning of [...refreshWarnings(facts, plan), ...etcdWarnings]) session.log.warn(warning);
+    for (const warning of await probeClusterWarnings(session, facts, once)) session.log.warn(warning);
     const fileDrift = host === undefined ? [] : await inspectHostFiles(session, facts, host);
     const refreshed = refreshedOutputs(outs, facts, { ...plan, reported: [...(plan.reported ?? []), ...fileDrift] });
     const joinDrift = (await bestEffort(reportUnstoredJoins(session, outs))) ?? [];

@@ -131,14 +131,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ],
     "docs/guides/drift-in-ci.md": [
         ["npm ci", ci("npm ci")],
-        ["pulumi refresh --yes --non-interactive --expect-no-changes || status=$?", DRIFT],
-        [
-            `pulumi stack export | jq -er '[.deployment.resources[] | select(.custom and (.outputs.drift | length > 0))
-    | "\\(.outputs.nodeName // .urn): \\(.outputs.drift | join("; "))"] | .[], length == 0' || status=$?`,
-            DRIFT,
-        ],
-        ["pulumi preview --non-interactive --expect-no-changes || status=$?", DRIFT],
-        ["exit ${status:-0}", DRIFT],
+        ["pulumi refresh --preview-only --non-interactive --expect-no-changes", DRIFT],
         [
             `pulumi stack export | jq -e '[.deployment.resources[] | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,
             DRIFT,

@@ -10,7 +10,7 @@ import {
     pendingUpgradeDrift,
     summarizeDrift,
 } from "../../provider/model/drift";
-import { hostsInRemoveCommand } from "../../provider/model/program/intent";
+import { parseRemovableGhost } from "../../provider/model/cluster-drift";
 import { encodeOutputs, readNodeOutputs } from "../../provider/state/outputs";
 import { storedOutputs } from "../world/support/node-builders";
 
@@ -47,7 +47,7 @@ describe("stored drift", () => {
             "3 of 4 voters are healthy, so etcd tolerates 0 more failures. " +
             "If its machine is gone for good, run `PULUMI_MKE_REMOVE_UNREACHABLE=10.0.0.9 pulumi up`";
         const { drift, reported } = readNodeOutputs({ drift: [`not repaired by up: ${message}`] });
-        assert.deepEqual([drift, reported, hostsInRemoveCommand(message)], [[], [message], ["10.0.0.9"]]);
+        assert.deepEqual([drift, reported, parseRemovableGhost(message)?.hosts], [[], [message], ["10.0.0.9"]]);
     });
 
     it("is written only in sentences that this test pins for later releases", () => {

@@ -9,6 +9,7 @@ import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/program/intent";
+import { findGhostReason } from "../../model/membership/ghost";
 import { isNodeOfMember } from "../../model/membership/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 import type { Obstacle } from "../../model/checks/obstacle";
@@ -136,24 +137,9 @@ function deadControllerAdvice({ members }: ClusterFacts): string {
     );
 }
 
-/** Explains why the etcd member is a "ghost": a member with no controller behind it. Undefined if it is not one. */
-export function findGhostReason(member: Member, cluster: ClusterFacts): string | undefined {
-    if (!hasKnownController(member, cluster)) return "belongs to no known controller: a ghost member";
-    return member.name === "" ? "was added and never started" : undefined;
-}
-
 /** Formats a member's name, address and ID: `c3 at 10.0.0.3 (8e9e05c52164694d)`. */
 export function describeMember({ id, name, peerHosts }: Pick<Member, "id" | "name" | "peerHosts">): string {
     return `${name === "" ? "<unnamed>" : name} at ${peerHosts.join(", ")} (${memberIdToHex(id)})`;
-}
-
-function hasKnownController(member: Member, { etcdMembers, controlNodes, nodes }: ClusterFacts): boolean {
-    const addresses = [...controlNodes, ...nodes].flatMap((object) => object.addresses);
-    if (haveCommonAddress(member.peerHosts, addresses)) return true;
-    return etcdMembers.some(({ memberId, peerAddress }) => {
-        if (memberId !== undefined) return memberId === member.id;
-        return peerAddress !== undefined && haveCommonAddress(member.peerHosts, [peerAddress]);
-    });
 }
 
 function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemptions: HealthExemptions): Problem[] {

@@ -1,11 +1,8 @@
-/**
- * A ghost is a dead etcd voter that no resource of this stack manages. No node's own checks would notice it, but it
- * counts towards the quorum, and blocks joins and restarts.
- */
+/** Finds the ghosts that a stack reports as drift. No node's own checks would notice them. */
 import { formatCount } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
-import type { Ghost } from "../../model/membership/ghost";
+import { findGhostReason, type Ghost, ORPHANED } from "../../model/membership/ghost";
 import { heartbeatAge } from "../../model/membership/heartbeats";
 import { type DepartingNode, removeUnreachableCommand } from "../../model/program/intent";
 import { majority } from "../../model/membership/majority";
@@ -20,17 +17,21 @@ import type { StoredNode } from "./stored-nodes";
 /** A controller that was last heard from within this time may be rebooting. */
 const REBOOT_MS = 300_000;
 
-/** The voters that are proven dead (safety.md 25). Each is a ghost, unless it is managed or joining. */
-export function listDeadVoters(cluster: ClusterFacts, owner: string): Ghost[] {
+/** The members that are proven dead (safety.md 25), and that none of the `stored` nodes manages. */
+export function listGhosts(cluster: ClusterFacts, owner: string, stored: readonly StoredNode[] | undefined): Ghost[] {
     return cluster.members
-        .filter(({ learner, health }) => !learner && health === "unhealthy")
+        .filter(({ health }) => health === "unhealthy")
         .map((member) => toGhost(member, cluster, owner))
-        .filter(({ node }) => livenessOf(node, cluster).livenessState === "dead");
+        .filter(({ member, node }) => {
+            const isDead = livenessOf(node, cluster).livenessState === "dead";
+            const isManaged = hasResource(member, cluster, owner, stored);
+            return findGhostReason(member, cluster, { isDead, isManaged }) === ORPHANED;
+        });
 }
 
 /** `stored` is undefined if the state cannot be read. Whatever the cluster records as this stack's then counts as managed. */
-export function isManaged(
-    { member }: Ghost,
+function hasResource(
+    member: Member,
     cluster: ClusterFacts,
     stackOwner: string,
     stored: readonly StoredNode[] | undefined,
@@ -69,17 +70,17 @@ function toGhost(member: Member, cluster: ClusterFacts, owner: string): Ghost {
     };
 }
 
-/** The drift of each of `owner`'s controllers. */
+/** The drift of each of `owner`'s controllers. The command has `--refresh`, because `refresh --preview-only` stores nothing. */
 export function describeGhosts(ghosts: readonly Ghost[], cluster: ClusterFacts, owner: string): string[] {
     const { voters, healthy } = countVoters(cluster);
     const tolerated = formatCount(Math.max(0, healthy - majority(voters)), "more failure");
     const ownHosts = listRemovableGhosts(ghosts, owner).map(({ host }) => host);
     return ghosts.map(({ member, node }) => {
         const advice = areInSameStack(node.owner, owner)
-            ? `If its machine is gone for good, run \`${removeUnreachableCommand(ownHosts)}\``
+            ? `If its machine is gone for good, run \`${removeUnreachableCommand(ownHosts)} --refresh\``
             : `Repair or remove it in the stack ${stackOfOwner(node.owner)}`;
         return (
-            `etcd member ${describeMember(member)} is dead, and no resource of this stack manages it: ` +
+            `etcd member ${describeMember(member)} ${ORPHANED}: ` +
             `${healthy} of ${voters} voters are healthy, so etcd tolerates ${tolerated}. ${advice}`
         );
     });

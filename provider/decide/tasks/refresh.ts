@@ -19,7 +19,9 @@ import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { isOtherMachine } from "../identity/identity";
 import { findHostMember } from "../etcd/host-member";
 import { refuseRestartIfRenamed } from "../identity/renamed-host";
-import { certificateAndEtcdWarnings } from "../health/warnings";
+import { apiServerFaults } from "../health/api-server";
+import { certificateWarnings } from "../health/certificates";
+import { processDrift } from "../host/processes";
 import type { RepairAction } from "../tables/repair-actions";
 import type { Facts } from "./facts";
 import { decideRepair } from "./update";
@@ -38,7 +40,7 @@ export type DriftDecision = Pick<
 >;
 
 export function decideDrift(facts: Facts): DriftDecision {
-    const repair = decideRepair(facts);
+    const repair = withApiServerFault(decideRepair(facts), facts);
     if (repair !== undefined && facts.ghosts?.some(({ mayBeStarting }) => mayBeStarting) === true)
         return { ...repair, shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS };
     if (repair !== undefined) return repair;
@@ -48,6 +50,15 @@ export function decideDrift(facts: Facts): DriftDecision {
     // machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
     const shouldRecheck = facts.inputs.connection.hostKey === undefined;
     return { drift: [HOST_KEY_DRIFT], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
+}
+
+/** Skips a controller whose other drift already explains the fault. An API server may have only just started. */
+function withApiServerFault(repair: Repair | undefined, { host, cluster, peerAddress }: Facts): Repair | undefined {
+    const isWorking = repair?.action === "nothing" || repair?.action === "adopt";
+    if (!isWorking || host?.units.controller === undefined || processDrift(host).length > 0) return repair;
+    const faults = apiServerFaults(findHostMember(host, cluster, peerAddress));
+    if (faults.length === 0) return repair;
+    return { ...repair, reported: [...(repair.reported ?? []), ...faults], shouldRecheck: true };
 }
 
 export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Facts, decision: DriftDecision): T {
@@ -121,7 +132,7 @@ export function refreshWarnings(facts: Facts, { action, values }: DriftDecision)
     const lackingWarning =
         isManagedHost && values ? lackingValuesWarning({ ...facts, host }, values.lacking) : undefined;
     return [
-        ...certificateAndEtcdWarnings(host, cluster),
+        ...certificateWarnings(host ?? {}, cluster.now),
         ...renameWarnings,
         ...(lackingWarning === undefined ? [] : [lackingWarning]),
         ...sharedFlagWarnings(facts),

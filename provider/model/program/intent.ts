@@ -180,8 +180,3 @@ export const REMOVE_UNREACHABLE_ENV = "PULUMI_MKE_REMOVE_UNREACHABLE";
 export function removeUnreachableCommand(hosts: readonly string[]): string {
     return `${REMOVE_UNREACHABLE_ENV}=${shellQuoteIfNeeded([...new Set(hosts)].join(","))} pulumi up`;
 }
-
-/** The hosts of the `removeUnreachableCommand` in a message, if it has one. */
-export function hostsInRemoveCommand(message: string): string[] {
-    return new RegExp(`${REMOVE_UNREACHABLE_ENV}='?([^' ]+)`).exec(message)?.[1]?.split(",") ?? [];
-}

@@ -3,6 +3,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { documentPath } from "../../basics/docs-path";
 import { unfinishedPlans } from "../../decide/host/component-versions";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
+import { blameApiServers } from "../../decide/health/api-server";
 import { versionProblems } from "../../decide/health/cluster-health";
 import { controllerVersions } from "../../decide/upgrade/controller-versions";
 import { collectReasons, failingChecks } from "../../decide/health/health";
@@ -10,19 +11,24 @@ import { type Facts, ownHostOf } from "../../decide/tasks/facts";
 import { listDisabledComponents } from "../../model/machine/flags";
 import type { NodeHealth } from "../../model/checks/health";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { isFirstInRun } from "../../run/once";
 import { lookUpService, observeCluster } from "../../stages/health/observe-cluster";
 import { checkExternalApiAddress } from "./api-servers";
 import type { Session } from "./session";
 
-/** The warnings of a refresh and of `inspect` that need probes of their own. */
-export async function probeClusterWarnings(session: Session, facts: Facts): Promise<string[]> {
-    return (
-        await Promise.all([
-            checkExternalApiAddress(session, facts),
-            checkClusterComponents(session, facts),
-            checkVersions(session, facts),
-        ])
-    ).flat();
+/** The warnings of a refresh and of `inspect` that need probes of their own. `select` receives those that all controllers share. */
+export async function probeClusterWarnings(
+    session: Session,
+    facts: Facts,
+    select = (_check: string, warnings: string[]): string[] => warnings,
+): Promise<string[]> {
+    const [address, components, versions] = await Promise.all([
+        checkExternalApiAddress(session, facts),
+        checkClusterComponents(session, facts),
+        checkVersions(session, facts),
+    ]);
+    const isWorker = session.inputs.role === "worker";
+    return [...(isWorker ? address : select("address", address)), ...components, ...select("versions", versions)];
 }
 
 /** Warns if the controllers' versions differ, unless an upgrade explains it. */
@@ -42,12 +48,7 @@ async function checkVersions({ cluster: { kube } }: Session, { cluster, inputs }
 async function checkClusterComponents({ run, cluster, target }: Session, facts: Facts): Promise<string[]> {
     const { nodeName, inputs } = facts;
     const { nodes, helperController } = facts.cluster;
-    const claim = (check: string): boolean => {
-        const key = `${helperController.clusterId} ${check}`;
-        const isFirst = !run.clusterChecks.has(key);
-        run.clusterChecks.add(key);
-        return isFirst;
-    };
+    const claim = (check: string): boolean => isFirstInRun(run, helperController.clusterId, check);
     const checkComponents = async (): Promise<NodeHealth> => {
         const observed = await observeCluster(cluster, { nodeNames: [], sources: new Map() });
         const disabled = listDisabledComponents(helperController.args ?? []).map((name) => `Lease/${name}`);
@@ -56,11 +57,10 @@ async function checkClusterComponents({ run, cluster, target }: Session, facts: 
     const checkLookup = async (): Promise<NodeHealth> =>
         failingChecks(await lookUpService(cluster, await cluster.kube.system.dns(), new Map([[nodeName, target]])));
     const isReadyNode = ownHostOf(facts) !== undefined && findNodeByName(nodes, nodeName)?.ready === true;
-    const results = await Promise.all([
+    const [components = {}, lookup = {}] = await Promise.all([
         claim("components") ? bestEffort(checkComponents()) : undefined,
         isReadyNode && claim("lookup") ? bestEffort(checkLookup()) : undefined,
     ]);
-    return results
-        .flatMap((health = {}) => collectReasons(health))
-        .map((reason) => redactComponentMessage(reason, inputs));
+    const lookupReasons = collectReasons(lookup).map((reason) => blameApiServers(reason, facts.cluster));
+    return [...collectReasons(components), ...lookupReasons].map((reason) => redactComponentMessage(reason, inputs));
 }

@@ -1,8 +1,9 @@
-import { isManaged, listDeadVoters } from "../../decide/inventory/ghosts";
+import { listGhosts } from "../../decide/inventory/ghosts";
 import { findJoiningMembers } from "../../decide/join/joining-members";
 import type { Situation } from "../../decide/tasks/facts";
 import { describeHeldLocks, readLockLease } from "../../lock/read-locks";
 import { parseAllRecords } from "../../lock/records";
+import type { Ghost } from "../../model/membership/ghost";
 import { readStoredNodes } from "../inventory/lists";
 import type { Session } from "./session";
 
@@ -13,11 +14,11 @@ export async function withGhosts(
 ): Promise<Situation> {
     if (inputs.role === "worker") return situation;
     const { cluster } = situation;
-    const dead = listDeadVoters(cluster, inputs.owner).filter(({ node }) => node.memberId !== state.memberId);
-    if (dead.length === 0) return situation;
+    const isOtherMember = ({ node }: Ghost): boolean => node.memberId !== state.memberId;
+    if (!listGhosts(cluster, inputs.owner, []).some(isOtherMember)) return situation;
     const stored = await readStoredNodes(run, inputs.owner);
     const storedNodes = "unreadable" in stored ? undefined : stored.nodes;
-    const unmanaged = dead.filter((voter) => !isManaged(voter, cluster, inputs.owner, storedNodes));
+    const unmanaged = listGhosts(cluster, inputs.owner, storedNodes).filter(isOtherMember);
     if (unmanaged.length === 0) return situation;
     const lease = await readLockLease(kube, { controlPlane: true });
     const isRenewed = describeHeldLocks([lease ?? []].flat(), cluster.now).some(

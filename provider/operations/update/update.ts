@@ -1,5 +1,6 @@
 import { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
+import { keepApiServerFault } from "../../decide/health/api-server";
 import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
@@ -7,7 +8,7 @@ import { otherClusterError } from "../../model/refusals";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import type { Run } from "../../run/run";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
-import { permitsGhostRemoval } from "../../state/ghost-removal";
+import { withGhostRemoval } from "../../state/ghost-removal";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
@@ -41,7 +42,9 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     const onlyStores = !needsPreparation(olds, newInputs) && isStateOnlyUpdate(olds, inputs) && !followsControllers;
     if (onlyStores) await publishStoredInputs(run, olds, inputs);
     const result = onlyStores ? storeInputs(request) : await runUpdate(request);
-    const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
+    const reported = keepApiServerFault(result.outs.reported, olds.reported);
+    const workerSettings = revisionAfterUpdate(request, result.outs, revision);
+    const outs = { ...result.outs, ...(reported.length > 0 && { reported }), workerSettings };
     run.outputs.controllers.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(outs), newInputs) };
@@ -74,8 +77,7 @@ function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
     if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
     // A user who switches to `adopt: "takeOver"` expects this update to take ownership of the host.
     if (news.adopt === "takeOver" && olds.adopt !== "takeOver" && olds.status === "ready") return false;
-    if (permitsGhostRemoval(olds)) return false;
-    return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStateInputs(olds, news);
+    return olds.status === "ready" && withGhostRemoval(olds).drift.length === 0 && changesOnlyStateInputs(olds, news);
 }
 
 /**

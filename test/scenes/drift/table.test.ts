@@ -18,9 +18,18 @@ function storedDrift({ stack }: Scene): string[] {
     return [...stack.state.values()].flatMap(({ outs }) => (outs["drift"] as string[] | undefined) ?? []);
 }
 
+/** The refresh must fail if, and only if, it finds drift. */
 async function refreshedDrift(scene: Scene): Promise<string[]> {
-    assert.equal(await scene.refresh(), "");
-    return storedDrift(scene);
+    const errors = await scene.refresh({ expectNoChanges: true });
+    const drift = storedDrift(scene);
+    assert.match(errors, drift.length === 0 ? /^$/ : /^pulumi: no changes were expected/);
+    for (const entry of drift) assertPrintedOnce(scene, entry);
+    return drift;
+}
+
+function assertPrintedOnce({ log }: Scene, entry: string): void {
+    const label = entry.startsWith(reportedSentence("")) ? ": warning: " : ": drift: ";
+    assert.equal(log.filter((line) => line.includes(label) && line.includes(entry)).length, 1, log.join("\n"));
 }
 
 function patternOf(message: string): RegExp {
@@ -39,10 +48,13 @@ async function playRow(scene: Scene, row: DriftRow, role: Role, origin: Origin, 
     assert.equal(entry.startsWith(reportedSentence("")), outcome === "reported", entry);
 
     const files = host.files.inventory();
-    await scene.up(program);
+    await scene.up(program, outcome === "reported" ? { expectNoChanges: true } : {});
     assert.equal(host.units.daemon !== daemon, outcome === "restarted", `whether k0s was started on ${host.name}`);
     if (outcome === "reported") {
         assert.deepEqual(host.files.inventory(), files);
+        assertPrintedOnce(scene, entry);
+        assert.equal(await scene.preview(program, { expectNoChanges: true }), "");
+        assertPrintedOnce(scene, entry);
         assert.deepEqual([storedDrift(scene), await refreshedDrift(scene)], [drift, drift]);
         assert.ok(typeof undo === "function", "the row must say how an administrator repairs it");
         await (undo as NonNullable<DriftRow["undo"]>)(host, scene);

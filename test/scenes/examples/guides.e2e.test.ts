@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { blocksOf } from "../../docs/blocks";
 import { skipWithout } from "../../world/support/prerequisites";
@@ -14,17 +13,8 @@ function commandsOf(guide: string): string[] {
     );
 }
 
-/** Runs the job of drift-in-ci.md. Its preview goes through the Automation API, because a shell would need a language host. */
-async function runDriftJob(engine: Engine, program: PulumiFn): Promise<{ status: number; stdout: string }> {
-    const [job = ""] = commandsOf("drift-in-ci.md");
-    const preview = "pulumi preview --non-interactive --expect-no-changes || status=$?\n";
-    assert.ok(job.includes(preview));
-    const result = await engine.shell(job.replace(preview, ""));
-    if (result.status !== 0) return result;
-    return engine.preview(program, { expectNoChanges: true }).then(
-        () => result,
-        (error: unknown) => ({ status: 1, stdout: String(error) }),
-    );
+function runDriftJob(engine: Engine): Promise<{ status: number; stdout: string }> {
+    return engine.shell(commandsOf("drift-in-ci.md")[0] ?? "");
 }
 
 describeEngine("the commands of the guides", (start) => {
@@ -34,16 +24,17 @@ describeEngine("the commands of the guides", (start) => {
         sim.addJoinedNode("w1", "worker");
         const [, beforeUp = ""] = commandsOf("drift-in-ci.md");
         await engine.up(program([], ["w1"]));
-        const clean = await runDriftJob(engine, program([], ["w1"]));
+        const clean = await runDriftJob(engine);
         assert.equal(clean.status, 0, clean.stdout);
-        assert.doesNotMatch(clean.stdout, /^w1: /m);
+        assert.doesNotMatch(clean.stdout, /w1: drift/);
 
         sim.getHost("w1").stopService();
         for (const night of [1, 2]) {
-            const { status, stdout } = await runDriftJob(engine, program([], ["w1"]));
+            const { status, stdout } = await runDriftJob(engine);
             assert.notEqual(status, 0, `night ${night}`);
-            assert.match(stdout, /^w1: k0sworker is not running$/m);
+            assert.match(stdout, /w1: drift: k0sworker is not running$/m);
         }
+        await engine.refresh();
         assert.equal((await engine.shell(beforeUp)).status, 0);
         sim.getHost("w1").files.removeTree("/var/lib/k0s");
         sim.world.runAtomically(() => sim.getHost("w1").units.remove("k0sworker"));
@@ -57,8 +48,7 @@ describeEngine("the commands of the guides", (start) => {
         assert.deepEqual(await engine.outputsOf("w1"), {});
     });
 
-    it("fail the drift job every night for drift that `up` only reports, and for a deleted node @long", async function () {
-        skipWithout(this, "jq");
+    it("fail the drift job every night for drift that `up` only reports, and for a deleted node @long", async () => {
         const { sim, engine, program } = await start(["w1"]);
         sim.addJoinedNode("w1", "worker");
         const { files } = sim.getHost("w1");
@@ -66,17 +56,17 @@ describeEngine("the commands of the guides", (start) => {
         const declared = program([], ["w1"], { files: { "/etc/motd": { content: "hello" } } });
         const assertFailsEachNight = async (output: RegExp): Promise<void> => {
             for (const night of [1, 2]) {
-                const { status, stdout } = await runDriftJob(engine, declared);
+                const { status, stdout } = await runDriftJob(engine);
                 assert.notEqual(status, 0, `night ${night}`);
-                if (night === 2) assert.match(stdout, output);
+                assert.match(stdout, output);
             }
         };
         await engine.up(declared);
         files.write("/etc/motd", "goodbye");
-        await assertFailsEachNight(/^w1: not repaired by up: file \/etc\/motd differs/m);
+        await assertFailsEachNight(/warning: w1: not repaired by up: file \/etc\/motd differs/m);
         resetByHand({ sim }, "w1");
         sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.nodes, "w1"));
-        await assertFailsEachNight(/no changes were expected/);
+        await assertFailsEachNight(/w1: drift: the node is gone/);
     });
 
     it("show which joins failed, and with which errors", async function () {
