@@ -2,7 +2,7 @@ import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
-import { InvalidYaml } from "../cluster/controller";
+import { InvalidYaml } from "../cluster/unusable-helper";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { certificateAndEtcdWarnings } from "../decide/health/warnings";
 import { describeFault } from "../decide/host/next-start";

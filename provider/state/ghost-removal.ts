@@ -1,7 +1,7 @@
 import { readEnvList } from "../basics/env-list";
 import { haveCommonAddress } from "../model/addresses";
 import { parseRemovableGhost } from "../model/cluster-drift";
-import { otherDrift } from "../model/drift";
+import { carriedDrift } from "../model/drift";
 import { REMOVE_UNREACHABLE_ENV } from "../model/program/intent";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
 
@@ -13,7 +13,7 @@ export function withGhostRemoval(stored: NodeOutputs): NodeOutputs {
         const reported = outs.reported?.filter((other) => other !== message);
         return withAddedDrift(
             { ...outs, reported },
-            otherDrift(`the dead etcd member ${ghost.label} is due for removal`),
+            carriedDrift(`the dead etcd member ${ghost.label} is due for removal`),
         );
     }, stored);
 }

@@ -9,6 +9,7 @@ import { memberIdToHex } from "../../model/cluster";
 import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
+import type { Impact } from "../../model/rollout/impact";
 import { lackingValuesWarning } from "../declared/values";
 import { directoriesToStore } from "../host/layout";
 import { differingSharedFlags } from "../host/shared-flags";
@@ -22,9 +23,8 @@ import { refuseRestartIfRenamed } from "../identity/renamed-host";
 import { apiServerFaults } from "../health/api-server";
 import { certificateWarnings } from "../health/certificates";
 import { processDrift } from "../host/processes";
-import type { RepairAction } from "../tables/repair-actions";
 import type { Facts } from "./facts";
-import { decideRepair } from "./update";
+import { decideRepair, predictRepairImpact } from "./update";
 
 /** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
 export const UNREACHABLE_DRIFT = otherDrift("the host does not answer by SSH");
@@ -69,8 +69,10 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
     // (`requested`) would not finish that upgrade.
     const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
     const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, otherDrift(upgradeDrift)];
+    const predictImpact = (): Impact | undefined =>
+        decision.action === "rebuild" ? "erase" : predictRepairImpact(facts);
     return {
-        ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, decision.action),
+        ...(drift.length === 0 ? withDrift(outs, "ready", []) : withDrift(outs, "degraded", drift, predictImpact())),
         k0sVersion,
         reported: outs.status === "joining" ? undefined : decision.reported,
         ...omitUndefined({ apiServer: apiServerInUse(host) }),
@@ -109,13 +111,13 @@ export function withDrift<T extends ObservedOutputs>(
     outs: T,
     status: NodeStatus,
     entries: readonly Drift[],
-    action?: RepairAction,
+    impact?: Impact,
 ): T {
     if (outs.status === "joining") return outs;
     const drift = entries.map(({ kind, message }): Drift => ({
         kind,
         message: printable(message),
-        ...(action === "rebuild" && { needsRebuild: true }),
+        ...(impact && { impact }),
     }));
     return { ...outs, status, state: drift.length === 0 ? "ready" : summarizeDrift(drift), drift };
 }
