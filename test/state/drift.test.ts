@@ -65,7 +65,7 @@ describe("stored drift", () => {
             node.drift.filter(({ kind }) => kind === "other").map(({ message }) => message),
             unknown,
         );
-        assert.deepEqual(encodeOutputs(node), outs);
+        assert.deepEqual(encodeOutputs(node), { ...outs, repairImpact: "erase" });
     });
 
     it("is empty if the stored value is not a list", () => {
