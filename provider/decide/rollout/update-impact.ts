@@ -4,7 +4,7 @@
  * in a preview, so the update applies the label and stores the edit as drift.
  */
 import { type Drift, otherDrift } from "../../model/drift";
-import { RECONFIGURE } from "../../model/host";
+import { type HostFacts, RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type Impact, isDynamicChange, worstImpact } from "../../model/rollout/impact";
 import { compareDeclaredSettings } from "../../model/settings/changes";
@@ -12,10 +12,13 @@ import { settingsOf } from "../host/applied-inputs";
 import { ownershipMarkerOf } from "../identity/identity";
 import { type Refusal, refuse } from "../plans/refusal";
 import type { Repair } from "../repair/repair-plan";
-import type { UpdatePlan } from "../tasks/update";
-import { planChangeSequence } from "./change-sequence";
+import { type PendingWork, planChangeSequence } from "./change-sequence";
 
-type InPlacePlan = UpdatePlan & { readonly kind: "update-in-place" };
+interface InPlacePlan extends PendingWork {
+    readonly kind: "update-in-place";
+    readonly host: HostFacts;
+    readonly drain: boolean;
+}
 
 const NEEDS: Readonly<Record<Impact, string>> = {
     none: "an update",
@@ -26,7 +29,7 @@ const NEEDS: Readonly<Record<Impact, string>> = {
     erase: "a rebuild of the node",
 };
 
-export function impactOf(plan: UpdatePlan, inputs: NodeInputs): Impact {
+export function impactOf(plan: InPlacePlan | { readonly kind: "finish" | "rebuild" }, inputs: NodeInputs): Impact {
     if (plan.kind !== "update-in-place") return plan.kind === "rebuild" ? "erase" : "restart";
     const { isPreventive: _, ...repair } = plan.repair;
     const changes = { ...plan.changes, settingsRestart: restartsForSettings(plan, inputs) };

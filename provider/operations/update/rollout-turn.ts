@@ -25,7 +25,7 @@ import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import { DEFAULT_POOL, poolOf } from "../../model/options/defaults";
-import { driftOf, otherDrift, reportedSentence } from "../../model/drift";
+import { driftOf, otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
@@ -180,10 +180,10 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     // as postponed.
     progress.isResumable = !hasUpgradeOrMaintenance(plan);
     const outputs = {
-        ...(await finishOperation(operation, run)),
+        ...(await finishOperation(operation, run, node.state.reported)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
-    const fileDrift = await recheckFileDrift(operation, node.state.reported ?? []);
+    const fileDrift = await recheckFileDrift(operation, plan, node.state.reported ?? []);
     return reportUnfinishedWork(round, operation, {
         ...outputs,
         ...(fileDrift.length > 0 && { reported: [...(outputs.reported ?? []), ...fileDrift] }),
@@ -191,9 +191,15 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
 }
 
 /** Only a refresh searches the files that k0s reads at its start. An update keeps those of its findings that still hold. */
-async function recheckFileDrift(operation: HostOperation, stored: readonly string[]): Promise<string[]> {
+async function recheckFileDrift(
+    operation: HostOperation,
+    plan: NodeUpdate,
+    stored: readonly string[],
+): Promise<string[]> {
     if (stored.length === 0) return [];
-    const hostFacts = (await bestEffort(reprobe(operation))) ?? operation.hostFacts;
+    // After an update that wrote nothing on the host, the first probe is still current.
+    const mayHaveChanged = plan.sequence.length > 0 || (plan.repair.nextStart?.repairs.length ?? 0) > 0;
+    const hostFacts = (mayHaveChanged ? await bestEffort(reprobe(operation)) : undefined) ?? operation.hostFacts;
     return (await inspectStartFiles({ ...operation, hostFacts })).filter((message) => stored.includes(message));
 }
 
@@ -239,8 +245,7 @@ function reportUnfinishedWork(
     // The probe after the update has checked the next start again.
     const outdated = plan.repair.nextStart?.problems.map(({ message }) => message) ?? [];
     const remaining = (plan.repair.reported ?? []).filter((message) => !outdated.includes(message));
-    const reported = [...remaining, ...(observed.reported ?? [])];
-    for (const message of reported) operation.log.warn(reportedSentence(message));
+    const reported = [...new Set([...remaining, ...(observed.reported ?? [])])];
     return drift.reduce(withAddedDrift, { ...observed, ...(reported.length > 0 && { reported }) });
 }
 
