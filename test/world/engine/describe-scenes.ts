@@ -36,6 +36,7 @@ export function describeScenes(subject: string, file: string, scenes: readonly S
 
 /** The options for the `pulumi up` that an error advises. */
 export function advisedOverride(error: string): { readonly env: Record<string, string> } {
-    const [, name = "", value = ""] = /`(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up`/.exec(error) ?? assert.fail(error);
+    const [, name = "", value = ""] =
+        /`(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up(?: --refresh)?`/.exec(error) ?? assert.fail(error);
     return { env: { [name]: value } };
 }
