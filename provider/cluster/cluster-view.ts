@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import type { EtcdMembers } from "../adapters/etcd";
-import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
+import { etcdQuotaOf } from "../model/settings/etcd-quota";
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../model/addresses";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";

@@ -4,7 +4,7 @@
  */
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
-import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
+import { etcdQuotaOf, isEtcdNearlyFull } from "../model/settings/etcd-quota";
 import { readRunningConfig } from "../adapters/kube/local-api-server";
 import { Deadline } from "../basics/deadline";
 import { ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
@@ -14,7 +14,6 @@ import type { ClusterConnection } from "../cluster/helper";
 import { refuseIfK0sctlLocked } from "../decide/plans/guards";
 import { isSpaceAlarm } from "../decide/etcd/plan-defrag";
 import { toRefusedError } from "../decide/plans/refusal";
-import { isEtcdNearlyFull } from "../decide/health/warnings";
 import type { QueryInputs } from "../inputs/query-inputs";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { describeHeldLocks } from "../lock/read-locks";

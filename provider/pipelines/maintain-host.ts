@@ -11,19 +11,31 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { LONG_LEASE_SECONDS } from "../stages/timing";
+import { findPackageUpgrade, versionsBeforeStop } from "../stages/service/require-startable";
+import { permitMixedVersions } from "../stages/upgrade/progress";
 import { drainForUpdate } from "./drain";
-import { pipeline, StepResult, type Steps } from "./pipeline";
+import { pipeline, StepResult, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 import { prepareToStop } from "./switch-version";
 
 /** Runs the user's `maintenance.commands` on the host, for example to patch the OS (safety.md 34). */
-export const patchHost = pipeline((_: HostOperation) => [
+export const patchHost = pipeline((operation: HostOperation) => [
     // A package upgrade may restart k0s or the network.
     prepareToStop,
     extendLockForApiOutage,
     runMaintenanceCommands,
     refreshHostFacts,
+    step(recordPackageUpgrade, versionsBeforeStop(operation)),
 ]);
+
+/** Without the record of an upgrade, the first controller's new version would block the maintenance of the others. */
+async function recordPackageUpgrade(operation: HostOperation, knownVersions: readonly string[]): Promise<void> {
+    const version = findPackageUpgrade(operation, knownVersions);
+    if (version === undefined) return;
+    operation.log.warn(`the maintenance commands have installed k0s ${version}, which runs from the next start on`);
+    if (operation.kind === "controller" && operation.clusterFacts.members.length > 1)
+        await permitMixedVersions(operation, version);
+}
 
 /** If a reboot is due, runs `beforeReboot` and reboots the host. */
 export const rebootIfDue = pipeline(({ inputs }: HostOperation, beforeReboot: Steps<HostOperation>) => {

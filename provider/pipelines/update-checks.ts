@@ -42,7 +42,7 @@ import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { checkTakeovers } from "../stages/service/helm-takeovers";
 import { changedArgumentsOf, type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
 import { planRedirect } from "../stages/service/redirect-kubelet";
-import { requireStartable } from "../stages/service/require-startable";
+import { findPackageUpgrade, requireStartable } from "../stages/service/require-startable";
 import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
@@ -279,7 +279,8 @@ function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): Drop
 }
 
 export function k0sAfterUpdate(operation: HostOperation, { upgrade, rollback, reconfigure }: UpdateContext): NextK0s {
-    return { version: (upgrade ?? rollback)?.to, flags: changedArgumentsOf(operation, reconfigure.value) };
+    const version = (upgrade ?? rollback)?.to ?? findPackageUpgrade(operation);
+    return { version, flags: changedArgumentsOf(operation, reconfigure.value) };
 }
 
 /**

@@ -121,7 +121,7 @@ export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): 
         notes.push(`host-specific settings were not copied to the node's k0s.yaml: ${droppedPaths.join(", ")}`);
     if (isMissingFromPeers)
         notes.push(
-            `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}: add it there`,
+            `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}: add it there, and to their \`k0sConfig\` if that lists them`,
         );
     return notes;
 }

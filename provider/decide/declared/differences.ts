@@ -10,6 +10,7 @@ import { allFlagValues, changedFlagNames, flagNames } from "../../model/machine/
 import { environmentHash } from "../../model/options/environment";
 import { desiredSha256 } from "../../model/options/files";
 import { type Field, formatPath, listFields, readField } from "../../model/settings/config-fields";
+import { describeFieldDrift } from "../../model/settings/declared-values";
 import { findSettingRow } from "../../model/settings/table";
 import { settingsOf } from "../host/applied-inputs";
 import { missingFlags } from "../host/flag-drift";
@@ -42,11 +43,12 @@ const MKE_OBSTACLE = "on MKE, `mkectl apply` writes it too";
 /** `previous` holds the inputs of the last successful run. */
 export function listSettingDifferences(facts: NodeFacts, previous: NodeInputs): Difference[] {
     const { host, actualValues = {}, cluster } = facts;
-    const fields = findDifferingFields(settledFields(facts, previous), actualValues, k0sUnitOf(host)?.args ?? []);
+    const args = k0sUnitOf(host)?.args ?? [];
+    const fields = findDifferingFields(settledFields(facts, previous), actualValues, args, cluster.etcdSpace?.size);
     const settings = [
         ...fields.map((field): Difference => {
             const name = formatPath(field.path);
-            const message = `${name} in ${field.source} differs from the program`;
+            const message = describeFieldDrift(name, field.source);
             return { kind: "field", name, message, obstacle: field.risk && riskObstacle(field.risk), field };
         }),
         ...listFlagDifferences(facts, previous),

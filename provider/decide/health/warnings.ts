@@ -1,10 +1,9 @@
 import { ETCD_NEARLY_FULL_ADVICE, ETCD_FULL_ADVICE } from "../../basics/etcd-space";
+import { isEtcdNearlyFull } from "../../model/settings/etcd-quota";
 import type { ClusterFacts } from "../../model/cluster";
 import { isSpaceAlarm } from "../etcd/plan-defrag";
 import { certificateWarnings, type HostWithCertificates } from "./certificates";
 
-/** The fraction of its quota at which etcd's database size causes a warning. */
-const QUOTA_WARNING_RATIO = 0.8;
 const MIB = 1024 ** 2;
 
 /** Conditions that will make operations fail. They are not drift, because no update repairs them. */
@@ -14,10 +13,6 @@ export function certificateAndEtcdWarnings(
 ): string[] {
     const isFull = alarms.some(isSpaceAlarm);
     return [...certificateWarnings(host ?? {}, now), ...(isFull ? [ETCD_FULL_ADVICE] : spaceWarnings(etcdSpace))];
-}
-
-export function isEtcdNearlyFull({ size, quota }: NonNullable<ClusterFacts["etcdSpace"]>): boolean {
-    return size >= quota * QUOTA_WARNING_RATIO;
 }
 
 function spaceWarnings(space: ClusterFacts["etcdSpace"]): string[] {

@@ -3,13 +3,10 @@
  * and its keys only when it starts, so the node looks healthy until then.
  */
 import { shortList } from "../../basics/text";
-import type { ClusterFacts } from "../../model/cluster";
 import { changedFlagNames, joinFlagValues, lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
-import type { NodeInputs } from "../../model/inputs";
-import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
+import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import type { StartFault, StartProblem } from "../../model/machine/next-start";
-import { controllerVersions } from "../upgrade/controller-versions";
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
 import { findDifferingFlags } from "../declared/flags";
@@ -47,20 +44,6 @@ export function preventsStart({ kind }: StartProblem): boolean {
     return kind !== "disabled" && kind !== "other-flags" && kind !== "join-state";
 }
 
-/** The `knownVersions` of an unfinished join. Undefined if k0s is already started, or if any version may start. */
-export function versionsOfResumedJoin(
-    host: HostFacts,
-    cluster: ClusterFacts,
-    { role, k0s }: Pick<NodeInputs, "role" | "k0s">,
-): string[] | undefined {
-    const unit = k0sUnitOf(host);
-    if (unit === undefined || isActiveOrActivating(unit)) return undefined;
-    const current = cluster.helperController.k0sVersion;
-    // The controllers may have been upgraded since a worker's join began.
-    if (role === "worker" && isOlder(host.nextStart?.version ?? current, current)) return undefined;
-    return [k0s.version ?? current, ...controllerVersions(cluster)];
-}
-
 export function describeFault({ kind, path }: StartFault): string {
     switch (kind) {
         case "unit-missing":
@@ -94,7 +77,8 @@ function describeOtherVersion(
     if (version === "") return `the k0s binary ${path} does not run`;
     const accepted = status.state === "responding" ? [status.version] : knownVersions;
     const [current] = accepted;
-    if (current === undefined || accepted.includes(version)) return undefined;
+    // A kubelet reports `v1.36.3+k0s`, which stands for each of its builds.
+    if (current === undefined || accepted.includes(version) || version.startsWith(`${current}.`)) return undefined;
     return `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
 }
 

@@ -4,7 +4,9 @@ import { listFields, readField, withField } from "../../model/settings/config-fi
 import { otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
-import type { RawObject } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { findDifferingFields, QUOTA_RISK } from "../declared/config";
+import { versionsOfStoredNode } from "../host/known-versions";
 import { findStartProblems } from "../host/next-start";
 import { describeHostRename, findChangedNodeName } from "../identity/renamed-host";
 import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./repair-plan";
@@ -23,29 +25,26 @@ const NO_HISTORY: NodeHistory = { knownVersions: [], installFlags: [], isJoined:
 
 /** Adds the problems of the next start to the node's other repairs. */
 export function withStartRepair(otherRepairs: Repair, situation: RepairSituation): Repair {
-    const { host, state, cluster, requested, nodeName } = situation;
+    const { host, state, cluster, nodeName } = situation;
     if (otherRepairs.action === "finish" || otherRepairs.action === "rebuild") return otherRepairs;
     const newName = findChangedNodeName(host, nodeName);
     const repair =
         newName === undefined
             ? otherRepairs
             : mergeRepairs(otherRepairs, reportOnly([describeHostRename(newName, nodeName)]));
-    // The state lacks an upgrade by another tool, or by a run that failed.
-    const laterVersions = [cluster.helperController.k0sVersion, requested?.k0s.version ?? []].flat();
-    const knownVersions = state.k0sVersion === undefined ? [] : [state.k0sVersion, ...laterVersions];
-    const nextStart = planStartRepair(host, {
-        knownVersions,
+    const planned = planStartRepair(host, {
+        knownVersions: versionsOfStoredNode(situation),
         installFlags: situation.installFlags,
         isJoined: state.origin === "joined" || state.origin === "rebuilt",
         canInheritConfig: !cluster.mke && cluster.members.length > 1,
     });
+    // These problems must not cause an update that would be refused.
+    const nextStart = situation.isClusterBusy === true ? { ...planned, repairs: [] } : planned;
     const { problems, repairs } = nextStart;
     if (problems.length === 0) return repair;
-    // These problems must not cause an update that would be refused.
-    const due = situation.isClusterBusy === true ? [] : repairs;
     const own: Repair = {
-        ...reportOnly(problems.filter((problem) => !due.includes(problem)).map(({ message }) => message)),
-        drift: due.map(({ message }) => otherDrift(message)),
+        ...reportOnly(problems.filter((problem) => !repairs.includes(problem)).map(({ message }) => message)),
+        drift: repairs.map(({ message }) => otherDrift(message)),
         action: repairs.length === 0 ? "nothing" : "adopt",
     };
     return { ...repair, ...mergeRepairs(repair, own), nextStart };
@@ -63,8 +62,9 @@ function isRepairable({ kind }: StartProblem, { nextStart }: HostFacts, history:
         case "disabled":
         case "binary-mode":
             return true;
+        // A version that only the kubelet has reported names no build.
         case "binary-missing":
-            return nextStart?.pid !== undefined || history.knownVersions.length > 0;
+            return nextStart?.pid !== undefined || history.knownVersions[0]?.endsWith("+k0s") === false;
         // Another tool's service may have had settings that the running process does not show.
         case "unit-missing":
         case "unit-masked":
@@ -92,6 +92,23 @@ export function withoutPendingFields(
     return listFields(desired)
         .filter(({ path, value }) => path[0] === "spec" && !isDeepStrictEqual(readField(applied, path), value))
         .reduce((config, { path }) => withField(config, path, readField(running, path)), inherited);
+}
+
+/**
+ * A new k0s.yaml must keep the manual changes that an update would not undo either. A stopped controller has no `running`
+ * configuration, and takes only etcd's quota from the helper controller's.
+ */
+export function withoutRiskyFields(
+    inherited: RawObject,
+    { running, helper, applied }: Readonly<Record<"running" | "helper" | "applied", unknown>>,
+    etcdSize: number | undefined,
+): RawObject {
+    const config = objectOrEmpty(running ?? helper);
+    return findDifferingFields(listFields(applied), { config }, [], etcdSize)
+        .filter(
+            ({ risk, path }) => risk === QUOTA_RISK || (risk !== undefined && readField(running, path) !== undefined),
+        )
+        .reduce((result, { path }) => withField(result, path, readField(config, path)), inherited);
 }
 
 /**

@@ -5,13 +5,14 @@ import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { containsCidr } from "../checks/pod-network";
+import type { Drift } from "../drift";
+import { listDriftedFields } from "./declared-values";
 import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
     AGENT_PORT,
     ALLOW_SETTINGS_ENV,
     DEFAULT_VALUES,
     LOCAL_BALANCER_ENABLED,
-    SERVICE_RANGE_ARGUMENT,
     type SettingEffect,
     type SettingRow,
     findSettingRow,
@@ -25,7 +26,7 @@ import {
     networkRangesOf,
 } from "./values";
 
-export interface SettingChange extends Pick<SettingRow, "effect" | "note" | "cutsOffWorkers"> {
+export interface SettingChange extends Pick<SettingRow, "effect" | "note" | "cutsOffWorkers" | "mayWiden"> {
     readonly name: string;
     /** The program does not show both values, so the cluster may turn out to have the new one already. */
     readonly isUncertain?: true;
@@ -43,7 +44,7 @@ export function compareSettingValues(before: SettingSources, after: SettingSourc
 
 /** Every Service keeps a valid address in a range that contains the old one. Pods must stay outside it. */
 function permitWiderRange(change: SettingChange, before: SettingSources, after: SettingSources): SettingChange {
-    if (change.name !== SERVICE_RANGE_ARGUMENT) return change;
+    if (change.mayWiden !== true) return change;
     const [{ services: old }, { services, pods }] = [networkRangesOf(before), networkRangesOf(after)];
     const isSafe = (range: string, index: number): boolean =>
         containsCidr(range, old[index] ?? "") &&
@@ -52,7 +53,7 @@ function permitWiderRange(change: SettingChange, before: SettingSources, after: 
     const note =
         "from Kubernetes 1.33 on, Services get the added addresses only once a ServiceCIDR object covers them; " +
         "earlier API servers do not start with more than 20 host bits";
-    return { name: change.name, effect: "node", note };
+    return { ...change, effect: "node", note };
 }
 
 /** A Service that got a node's address would cut that node off, so such a range is no safe widening. */
@@ -65,18 +66,15 @@ export function findRangeOverNodes(
         networkRangesOf(sources).services.some((range) =>
             containsCidr(range, `${address}/${isIPv6(address) ? 128 : 32}`),
         );
-    const isWidened = compareSettingValues(before, after).some(
-        ({ name, effect }) => name === SERVICE_RANGE_ARGUMENT && effect !== "fixed",
-    );
-    const address = isWidened ? nodeAddresses.find((one) => covers(after, one) && !covers(before, one)) : undefined;
+    const address = nodeAddresses.find((one) => covers(after, one) && !covers(before, one));
     if (address === undefined) return [];
-    return [
-        {
-            name: SERVICE_RANGE_ARGUMENT,
+    return compareSettingValues(before, after)
+        .filter(({ mayWiden, effect }) => mayWiden === true && effect !== "fixed")
+        .map(({ name }) => ({
+            name,
             effect: "fixed",
             note: `the new range contains ${address}, the address of a node`,
-        },
-    ];
+        }));
 }
 
 /**
@@ -97,6 +95,16 @@ export function compareDeclaredSettings(before: SettingSources, after: SettingSo
     });
 }
 
+/** What an update does to the settings: the program's edit, and the repair of the stored drift. */
+export function listUpdateChanges(
+    old: SettingSources & { readonly drift: readonly Drift[] },
+    news: SettingSources,
+): SettingChange[] {
+    const edited = compareDeclaredSettings(old, news);
+    const restored = listDriftedFields(old.drift).filter((name) => !edited.some((change) => change.name === name));
+    return [...edited, ...restored.map((name) => changeOf(name))];
+}
+
 function listDifferences(before: SettingValues, after: SettingValues): SettingChange[] {
     return [...new Set([...before.keys(), ...after.keys()])]
         .filter((name) => !isDeepStrictEqual(before.get(name), after.get(name)))
@@ -114,9 +122,13 @@ function classify(name: string, before: unknown, after: unknown): SettingChange 
             effect: "cluster",
             note: "an installed release stays in its namespace; rename the chart to reinstall it",
         };
+    return changeOf(name, direction);
+}
+
+export function changeOf(name: string, direction?: SettingRow["when"]): SettingChange {
     // A setting of a later k0s release may act anywhere.
-    const { effect = "cluster", note, cutsOffWorkers } = findSettingRow(name, direction) ?? {};
-    return { name, effect, ...omitUndefined({ note, cutsOffWorkers }) };
+    const { effect = "cluster", note, cutsOffWorkers, mayWiden } = findSettingRow(name, direction) ?? {};
+    return { name, effect, ...omitUndefined({ note, cutsOffWorkers, mayWiden }) };
 }
 
 export function namesWithEffect(changes: readonly SettingChange[], ...effects: readonly SettingEffect[]): string[] {

@@ -1,4 +1,5 @@
 import type { Field, FieldPath } from "./config-fields";
+import type { Drift } from "../drift";
 import type { RawObject } from "../raw-object";
 
 /** What a comparison with the inputs needs besides the probe. Each part is read only if the inputs call for it. */
@@ -36,4 +37,15 @@ export interface ValueDrift extends ValueChanges {
     /** A message for each value that an update restores. */
     readonly restored: readonly string[];
     readonly reported: readonly string[];
+}
+
+export type FieldSource = "k0s.yaml" | "the ClusterConfig object";
+
+/** The state stores this sentence, and `listDriftedFields` reads it back. Never reword it. */
+export function describeFieldDrift(name: string, source: FieldSource): string {
+    return `${name} in ${source} differs from the program`;
+}
+
+export function listDriftedFields(drift: readonly Drift[]): string[] {
+    return drift.flatMap(({ message }) => /^(spec\.\S+) in .+ differs from the program$/.exec(message)?.[1] ?? []);
 }

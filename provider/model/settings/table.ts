@@ -26,6 +26,8 @@ export interface SettingRow {
     readonly note?: string;
     /** Workers lose the API, or their kube-proxy does, until they have restarted. */
     readonly cutsOffWorkers?: true;
+    /** A fixed range that may grow without permission, and so may shrink again when that change is undone. */
+    readonly mayWiden?: true;
 }
 
 export const EXTERNAL_ADDRESS = "spec.api.externalAddress";
@@ -66,12 +68,14 @@ export const DAEMON_SET_SETTINGS = below(
 const ROWS: readonly SettingRow[] = [
     {
         effect: "fixed",
-        names: [
-            ...below("spec.network.", "serviceCIDR podCIDR dualStack primaryAddressFamily"),
-            SERVICE_RANGE_ARGUMENT,
-            POD_RANGE_ARGUMENT,
-        ],
+        names: [...below("spec.network.", "serviceCIDR podCIDR dualStack primaryAddressFamily"), POD_RANGE_ARGUMENT],
         note: "existing Nodes, pods and Services keep their addresses",
+    },
+    {
+        effect: "fixed",
+        names: [SERVICE_RANGE_ARGUMENT],
+        note: "existing Services keep their addresses",
+        mayWiden: true,
     },
     { effect: "fixed", names: ["spec.network.clusterDomain"], note: "running pods keep searching the old domain" },
     { effect: "fixed", names: ["spec.network.provider"], note: "k0s does not remove the old CNI" },

@@ -12,6 +12,7 @@ import { hostContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { startService } from "../../stages/service/install-service";
+import { knownVersionsOf } from "../../decide/host/known-versions";
 import { requireStartable } from "../../stages/service/require-startable";
 
 /**
@@ -45,8 +46,7 @@ export async function recoverLoneController<T>(
     }
     // Takes no cluster lock, because the lock is a Lease and the API is down.
     const hostContext = { ...hostContextOf(target, node.inputs, host), heldLock: MARKER_ONLY_LOCK };
-    const { k0sVersion } = node.state;
-    const knownVersions = k0sVersion === undefined ? [] : [k0sVersion, node.inputs.k0s.version ?? k0sVersion];
+    const knownVersions = knownVersionsOf(node.state.k0sVersion, node.inputs.k0s.version);
     if (plan.kind === "start") requireStartable({ ...hostContext, wasAlreadyChanged: false }, { knownVersions });
     const startAndWait = async (): Promise<undefined> => {
         // The other kind is "wait": the service is already active, but k0s does not respond yet.

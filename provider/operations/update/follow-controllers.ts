@@ -4,7 +4,7 @@
  * the controllers, because the update of a later controller may be what unblocks an earlier one.
  */
 import { RefusedError } from "../../basics/errors";
-import { compareDeclaredSettings } from "../../model/settings/changes";
+import { listUpdateChanges } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
 import { recoveryCommand } from "../../model/program/preview-mode";
@@ -15,11 +15,15 @@ import type { UpdateRequest } from "./update-attempt";
 import type { ControllerState } from "../../run/controller-states";
 
 export function revisionAfterUpdate(
-    { olds, newInputs }: UpdateRequest,
+    { run, olds, newInputs }: UpdateRequest,
     outs: NodeOutputs,
     revision = olds.workerSettings,
 ): WorkerSettingsRevision | undefined {
-    if (outs.role !== "worker") return nextRevision(revision, compareDeclaredSettings(olds, newInputs));
+    if (outs.role !== "worker") {
+        // The update may have restored a field that no refresh had found.
+        const latest = run.outputs.controllers.revisionOf(olds.clusterId) ?? revision;
+        return nextRevision(latest, listUpdateChanges(olds, newInputs));
+    }
     const isDeferred = hasDrift(outs.drift, "update-deferred", "maintenance-pending") || needsUpgrade(outs, newInputs);
     if (isDeferred && isBehind(olds, revision)) throw deferredError(olds, olds.nodeName);
     return isDeferred || outs.status === "unreachable" ? olds.workerSettings : revision;
@@ -27,7 +31,7 @@ export function revisionAfterUpdate(
 
 /** True if a controller's update has left a setting that cuts workers off to a later run. */
 export function defersCutOff(outs: NodeOutputs, newInputs: StoredInputs): boolean {
-    return compareDeclaredSettings(outs, newInputs).some((change) => change.cutsOffWorkers);
+    return listUpdateChanges(outs, newInputs).some((change) => change.cutsOffWorkers);
 }
 
 export function requireControllersDone(

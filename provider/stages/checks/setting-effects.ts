@@ -23,7 +23,6 @@ import {
     EXTERNAL_ADDRESS,
     LOCAL_BALANCER,
     LOCAL_BALANCER_ENABLED,
-    SERVICE_RANGE_ARGUMENT,
     SHARED_FIXED_SETTINGS,
     isBelowAny,
     isClusterWideField,
@@ -49,6 +48,7 @@ import {
 } from "../../decide/settings/address-change";
 import { optionsOf } from "../../model/options/defaults";
 import { forecastStalledRollout } from "../../decide/settings/absent-nodes";
+import { requireRoomInEtcd } from "./etcd-quota";
 
 const ADDRESS_STAGE = "checking the new external address";
 
@@ -58,15 +58,16 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
     // If the program has not changed them, a flag is being restored after a manual edit, and the Service range after an
     // interrupted run has widened it.
     const wasInterrupted = ownershipMarkerOf(operation.hostFacts)?.operation !== undefined;
-    const mayBeRestored = (name: string): boolean =>
-        name.startsWith("-") || (wasInterrupted && name === SERVICE_RANGE_ARGUMENT);
-    const isRequested = ({ name }: SettingChange): boolean =>
-        !mayBeRestored(name) || declared.some((change) => change.name === name);
+    const isRequested = ({ name, mayWiden }: SettingChange): boolean =>
+        !(name.startsWith("-") || (wasInterrupted && mayWiden === true)) ||
+        declared.some((change) => change.name === name);
     requireNoFixedChange(operation, [
         ...plan.changes.filter(isRequested),
         ...declared.filter(({ name }) => isBelowAny(name, ["environment"])),
         ...findRangeOverNodes(previous, operation.inputs, listNodeAddresses(operation)),
     ]);
+    const { before, after } = plan.parsedConfig ?? {};
+    requireRoomInEtcd(operation, { k0sConfig: before, environment: previous.environment }, after);
     const clusterWide = plan.changes.map(({ name }) => name).filter(isClusterWideField);
     if (plan.dynamicConfig !== undefined && clusterWide.length > 0 && hasMke(operation)) {
         throw settingsRefusal(
@@ -233,6 +234,7 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         ...changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
         ...findRangeOverNodes(inherit(cluster.config), own, listNodeAddresses(operation)),
     ]);
+    requireRoomInEtcd(operation, { k0sConfig: cluster.config }, own.k0sConfig);
     if (changesAddress(changes)) checkWorkersLeftBehind(operation, own.k0sConfig);
     await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.

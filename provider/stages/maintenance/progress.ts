@@ -22,6 +22,7 @@ import { currentMarker, updateMarker } from "../record-operation";
 import { annotateNodeOrMember } from "../record-update";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { clearUpgradeRecordIfDone } from "../upgrade/progress";
 
 /** Records that the maintenance has started, so that a later run can resume it. */
 export const recordMaintenance = stage(
@@ -57,6 +58,8 @@ export const completeMaintenance = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, { completionRecord }: RemainingMaintenance, deadline: Deadline) => {
         await operation.heldLock.assertHeld();
+        // The commands may have upgraded k0s.
+        if (operation.kind === "controller") await bestEffort(clearUpgradeRecordIfDone(operation));
         await updateMarker(operation, { maintenance: completionRecord }, deadline);
     },
 );

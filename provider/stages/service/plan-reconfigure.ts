@@ -61,6 +61,8 @@ export interface ReconfigurePlan {
     readonly unit: PlannedContent | undefined;
     /** The new k0s.yaml, or undefined if it needs no change. */
     readonly config: PlannedContent | undefined;
+    /** The parsed k0s.yaml, as the host has it now and as it will be. */
+    readonly parsedConfig?: Readonly<Record<"before" | "after", unknown>>;
     /** The service's environment file must be rewritten. */
     readonly environment: boolean;
     /** The new ClusterConfig object of k0s's dynamic configuration, if it must change. */
@@ -161,6 +163,7 @@ export async function planReconfigure(
     return {
         unit: unit.change,
         config: config.change,
+        parsedConfig: { before: config.before, after: config.after },
         dynamicConfig: dynamic?.object,
         environment: changesEnvironment,
         mkeHostChange,

@@ -1,4 +1,5 @@
 /** Restores what the next start of k0s needs. No step here starts or stops k0s. */
+import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { parseK0sYaml, rewriteK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
@@ -7,14 +8,17 @@ import type { Deadline } from "../../basics/deadline";
 import { CommandError, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/controller";
-import { ENVIRONMENT_FLAGS } from "../../decide/host/unit-flags";
-import { findLostSettings, withoutPendingFields } from "../../decide/repair/repair-next-start";
-import { splitFlag } from "../../model/machine/flags";
+import { ENVIRONMENT_FLAGS, REGISTRATION_FLAGS } from "../../decide/host/unit-flags";
+import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
+import { withMkeDefaults } from "../../decide/mke/node-defaults";
+import { findLostSettings, withoutPendingFields, withoutRiskyFields } from "../../decide/repair/repair-next-start";
+import { joinFlagValues, splitFlag } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
 import { objectOrEmpty } from "../../model/raw-object";
 import { helperBinary } from "../files/stage-binary";
 import { CONFIG_MODE, preserveConfig, renderJoinConfig } from "../files/write-configuration";
+import { readMkeDefaults } from "../mke/node-defaults";
 import type { HostOperation } from "../operation";
 import { reprobe } from "../reprobe";
 import { loggedStage, onlyIf } from "../stage";
@@ -74,7 +78,8 @@ async function restoreBinary(
     const { pid } = hostFacts.nextStart ?? {};
     if (pid !== undefined) return target.restoreExecutable(path, pid, deadline);
     const change = { binary: path, from: version, to: version };
-    const inputs = { ...applied, k0s: { ...applied.k0s, version } };
+    const { k0s } = operation.inputs.k0s.version === version ? operation.inputs : applied;
+    const inputs = { ...applied, k0s: { ...k0s, version } };
     const staged = await stageUpgradeBinary({ ...operation, inputs }, change, helperBinary(operation));
     if (!(await target.exists(path, deadline))) await target.moveFile(staged.path, path, deadline);
 }
@@ -98,10 +103,13 @@ async function restoreConfig(
         ),
     );
     const versions = { running: own, applied: applied.k0sConfig, desired: operation.inputs.k0sConfig };
-    const content =
-        own === undefined
-            ? inherited
-            : rewriteK0sYaml(inherited, withoutPendingFields(objectOrEmpty(parseK0sYaml(inherited)), versions));
+    const { size } = operation.clusterFacts.etcdSpace ?? {};
+    const safe = withoutRiskyFields(
+        objectOrEmpty(parseK0sYaml(inherited)),
+        { ...versions, helper: cluster.config },
+        size,
+    );
+    const content = rewriteK0sYaml(inherited, own === undefined ? safe : withoutPendingFields(safe, versions));
     const lost = own === undefined ? [] : findLostSettings(parseK0sYaml(content), { own, helper });
     if (lost.length > 0)
         throw refusal(`k0s runs with settings of its own, which ${RUNTIME_CONFIG} still has: ${shortList(lost)}`);
@@ -117,10 +125,16 @@ async function restoreService(
     deadline: Deadline,
 ): Promise<void> {
     const { target, kind, hostFacts } = operation;
-    const flags = [
-        ...(hostFacts.nextStart?.runningArgs ?? []).slice(2),
-        ...applied.installFlags.filter((flag) => ENVIRONMENT_FLAGS.includes(splitFlag(flag).name)),
-    ];
+    const joinFlags = buildInstallFlags(
+        withMkeDefaults(applied, await readMkeDefaults(operation)),
+        operation.peerAddress,
+        etcdArchitectureFlags(applied.role, hostFacts.arch, applied.installFlags),
+    );
+    // The process shows neither the variables, nor the labels and taints that have changed without a restart.
+    const isFromJoin = (flag: string): boolean =>
+        [...ENVIRONMENT_FLAGS, ...REGISTRATION_FLAGS].includes(splitFlag(flag).name);
+    const running = joinFlagValues((hostFacts.nextStart?.runningArgs ?? []).slice(2));
+    const flags = [...running.filter((flag) => !isFromJoin(flag)), ...joinFlags.filter(isFromJoin)];
     const inputs = { ...applied, k0s: { ...applied.k0s, installPath: serviceBinaryPath(operation) } };
     const [existing] = await target.assets.statFiles([path], deadline);
     const isMask = existing?.kind === "other" || existing?.sizeAndMtime?.startsWith("0 ") === true;

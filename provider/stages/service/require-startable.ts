@@ -1,11 +1,14 @@
 import { bestEffort } from "../../basics/best-effort";
-import { findStartProblems, preventsStart, versionsOfResumedJoin } from "../../decide/host/next-start";
+import { isPackageUpgrade, knownVersionsOf, versionsOfResumedJoin } from "../../decide/host/known-versions";
+import { findStartProblems, preventsStart } from "../../decide/host/next-start";
 import { START_FAULTS, type StartProblem } from "../../model/machine/next-start";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { hostRefusal } from "../refusal";
 import { reprobe } from "../reprobe";
 
-type Node = Pick<HostContext, "target" | "inputs" | "hostFacts"> & Pick<InstallContext, "wasAlreadyChanged">;
+type Node = Pick<HostContext, "target" | "inputs" | "hostFacts"> &
+    Pick<InstallContext, "wasAlreadyChanged"> &
+    Partial<Pick<HostOperation, "clusterFacts">>;
 
 interface StartOptions {
     /** See `StartRepair`. */
@@ -19,8 +22,9 @@ interface StartOptions {
  * version (safety.md 36). Uses the facts that the operation has.
  */
 export function requireStartable(node: Node, { knownVersions, resolved = [] }: StartOptions = {}): void {
+    const permitted = findPackageUpgrade(node, knownVersions) === undefined ? resolved : [...resolved, "other-version"];
     const problems = findStartProblems(node.hostFacts, knownVersions).filter(
-        (problem) => preventsStart(problem) && !resolved.includes(problem.kind),
+        (problem) => preventsStart(problem) && !permitted.includes(problem.kind),
     );
     if (problems.length === 0) return;
     const advice = problems.some(({ kind }) => kind === "other-version")
@@ -54,5 +58,13 @@ export function requireJoinVersion(operation: HostOperation): void {
 
 /** The `knownVersions` of a k0s that runs now, and that the operation may upgrade or stop. */
 export function versionsBeforeStop({ hostFacts: { status }, inputs }: Node): string[] {
-    return status.state === "responding" ? [status.version, inputs.k0s.version ?? status.version] : [];
+    return knownVersionsOf(status.state === "responding" ? status.version : undefined, inputs.k0s.version);
+}
+
+/** The version that maintenance commands have installed, if k0s may start with it. */
+export function findPackageUpgrade(node: Node, knownVersions: readonly string[] = []): string | undefined {
+    const { hostFacts, clusterFacts, inputs } = node;
+    const [from] = [...versionsBeforeStop(node), ...knownVersions];
+    if (from === undefined || clusterFacts === undefined) return undefined;
+    return isPackageUpgrade(hostFacts, clusterFacts, inputs, from) ? hostFacts.nextStart?.version : undefined;
 }

@@ -140,6 +140,20 @@ describeWithBothToolsets("the probe of the next start", () => {
         ]);
     }).timeout("1m");
 
+    it("validates k0s.yaml with the feature gates of the service", () => {
+        const needsGate = `echo '[ "$4" = --feature-gates=IPv6SingleStack=true ]' >config; touch ${CONFIG}`;
+        const withFlags = (flags: string): string => `unit; sed -i 's/--labels=a=b/${flags}/' ${UNIT}`;
+        const kubelet = "--kubelet-extra-args=--feature-gates=A=true";
+        assertFound(SYSTEMD, [
+            [needsGate, "config-invalid", "config-newer"],
+            [withFlags(kubelet), "config-invalid", "other-flags", "config-newer"],
+            [withFlags(`${kubelet} --feature-gates "IPv6SingleStack=true" -v`), "other-flags", "config-newer"],
+            [withFlags("--feature-gates=IPv6SingleStack=true"), "other-flags", "config-newer"],
+            // k0s 1.34 rejects the flag.
+            [`echo '[ $# = 3 ]' >config`, "other-flags", "config-newer"],
+        ]);
+    }).timeout("1m");
+
     it("restores the binary that runs, and never replaces another", () => {
         // The ID is not known before the shell runs, so /proc gets an alias for the process.
         const restore = ["restore-binary", { FILE: K0S, PROCESS: "../run/process" }] as const;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { configForJoiner, configForNewCluster } from "../../../provider/adapters/k0s/config";
-import { etcdQuotaOf } from "../../../provider/adapters/k0s/etcd-quota";
+import { etcdQuotaOf } from "../../../provider/model/settings/etcd-quota";
 import { extraSansFor, readSans } from "../../../provider/adapters/k0s/host-sans";
 import { readNodeLocalBalancer, usesStockEnvoy } from "../../../provider/adapters/k0s/network";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";

@@ -59,16 +59,6 @@ describeScenes("a node that would not come back from a reboot", __filename, [
         },
     })),
     {
-        title: "a binary that a maintenance command stages stops the reboot, and the node returns to service",
-        start: START,
-        async play(scene) {
-            scene.once(ran("echo patch"), () => void stageNewer(scene, "w1"));
-            const maintenance = { id: "1", commands: ["echo patch"], reboot: "always" } as const;
-            assert.match(await scene.tryUp({ args: { pool: { maintenance } } }), OTHER_VERSION);
-            assert.ok(scene.sim.getHost("w1").bootCount === 0 && scene.usable.includes("w1"));
-        },
-    },
-    {
         title: "a binary that is staged after the checks is not started",
         start: START,
         async play(scene) {

@@ -105,10 +105,23 @@ check_config() {
         emit start-config-newer yes
     fi
     [ -n "$validator" ] || return 0
-    # The output may quote the file. Any other exit code, such as that of a timeout, shows nothing.
+    rejects_config || return 0
+    # The file may need k0s's feature gates, as IPv6 does. They come second, because k0s 1.34 cannot validate with that flag.
+    # The command may also have the gates of a Kubernetes component, which k0s rejects.
+    rest=$command
+    while [ "$rest" != "${rest#*--feature-gates}" ]; do
+        rest=${rest#*--feature-gates}
+        gates=${rest#"${rest%%[A-Za-z]*}"}
+        rejects_config "--feature-gates=${gates%%[!A-Za-z0-9=,]*}" || return 0
+    done
+    fault config-invalid "$config_file"
+}
+
+# rejects_config [FLAG]: the output may quote the file. Any exit code but 1, such as that of a timeout, shows nothing.
+rejects_config() {
     code=0
-    limited 20 "$validator" config validate --config "$config_file" >/dev/null 2>&1 </dev/null || code=$?
-    [ "$code" != 1 ] || fault config-invalid "$config_file"
+    limited 20 "$validator" config validate --config "$config_file" "$@" >/dev/null 2>&1 </dev/null || code=$?
+    [ "$code" = 1 ]
 }
 
 # k0s replaces a pair of which one file is missing. The other controllers would not accept the new keys.
