@@ -7,15 +7,17 @@ import { normalizeScalar } from "./config";
 const INSTALLER_FLAGS = [...ENVIRONMENT_FLAGS, "--force", "--start"];
 /** k0s or pulumi-mke adds entries of its own to these lists. */
 const SHARED_LISTS = [KUBELET_EXTRA_ARGS, "--logging", "--labels", "--taints"];
-/** The probe cuts an argument off at such a value, because it may be a secret. */
-const REDACTED = /(token|password|secret)[= ]|[A-Za-z0-9+/=]{200}|\b[a-z0-9]{6}\.[a-z0-9]{16}\b/;
+/** The probe cuts an argument off at such a value, because it may be a secret. A test compares this with probe.sh. */
+const CUT_BY_PROBE =
+    /--[a-z-]*(token|password|secret)[= ][^" ]|[A-Za-z0-9+/=]{200}|(?<![a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}(?![a-z0-9])/;
 
 /** The names of the declared flags that the service lacks, or has with other values. */
 export function findDifferingFlags(args: readonly string[], installFlags: readonly string[]): string[] {
     const actualFlags = joinFlagValues(args);
     return [...new Set(flagNames(installFlags))].filter((name) => {
         const values = allFlagValues(installFlags, name);
-        if (INSTALLER_FLAGS.includes(name) || values.some((value) => REDACTED.test(`${name}=${value}`))) return false;
+        if (INSTALLER_FLAGS.includes(name) || values.some((value) => CUT_BY_PROBE.test(`${name}=${value}`)))
+            return false;
         const actual = entriesOf(allFlagValues(actualFlags, name));
         const matches = (declared: readonly string[]): boolean =>
             declared.every((entry) => actual.includes(entry)) &&

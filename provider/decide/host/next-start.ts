@@ -6,7 +6,7 @@ import { shortList } from "../../basics/text";
 import { changedFlagNames, joinFlagValues, lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
-import type { StartFault, StartProblem } from "../../model/machine/next-start";
+import { findOtherVersion, type StartFault, type StartProblem } from "../../model/machine/next-start";
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
 import { findDifferingFlags } from "../declared/flags";
@@ -70,16 +70,11 @@ function describeOtherVersion(
     { args }: UnitFacts,
     knownVersions: readonly string[],
 ): string | undefined {
-    const { status, nextStart: { version } = {} } = host;
-    const [path = ""] = args;
-    // An upgrade replaces the binary before it restarts k0s, and finishes or undoes that itself.
-    if (version === undefined || ownershipMarkerOf(host)?.operation?.kind === "upgrade") return undefined;
+    const accepted = host.status.state === "responding" ? [host.status.version] : knownVersions;
+    const version = findOtherVersion(host.nextStart, ownershipMarkerOf(host)?.operation?.kind, accepted);
+    const [[path = ""], [current]] = [args, accepted];
     if (version === "") return `the k0s binary ${path} does not run`;
-    const accepted = status.state === "responding" ? [status.version] : knownVersions;
-    const [current] = accepted;
-    // A kubelet reports `v1.36.3+k0s`, which stands for each of its builds.
-    if (current === undefined || accepted.includes(version) || version.startsWith(`${current}.`)) return undefined;
-    return `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
+    return version && current && `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
 }
 
 function describeOtherFlags(

@@ -52,3 +52,14 @@ export interface FileFindings {
     /** Each file with which the next start is certain to fail, and the sentence that reports it. */
     readonly failures: readonly { readonly path: string; readonly what: string }[];
 }
+
+/** The version of the service's binary, unless it is `accepted`. An upgrade replaces the binary, and finishes or undoes that itself. */
+export function findOtherVersion(
+    facts: NextStartFacts | undefined,
+    operationKind: string | undefined,
+    accepted: readonly string[],
+): string | undefined {
+    // A kubelet reports `v1.36.3+k0s`, which stands for each of its builds.
+    const isAccepted = accepted.some((one) => `${facts?.version ?? ""}.`.startsWith(`${one}.`));
+    return operationKind === "upgrade" || isAccepted ? undefined : facts?.version;
+}

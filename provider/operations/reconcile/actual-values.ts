@@ -3,7 +3,7 @@ import { withoutAddedSans } from "../../adapters/k0s/config";
 import { configPathOf } from "../../adapters/k0s/paths";
 import { findUneditableReason, setsVariable } from "../../adapters/k0s/unit-file";
 import { Deadline } from "../../basics/deadline";
-import { tryReadYaml } from "../../cluster/controller";
+import { tryReadYaml } from "../../cluster/config-files";
 import { findDifferingFlags } from "../../decide/declared/flags";
 import { isOtherMachine, ownershipMarkerOf } from "../../decide/identity/identity";
 import type { Situation } from "../../decide/tasks/facts";

@@ -36,10 +36,11 @@ async function listBrokenFiles(
     { host, inputs, actualValues }: Facts & { readonly host: HostFacts },
     restoredFields: readonly Field[],
 ): Promise<string[]> {
-    const node = { target: target.bindToMachine(machineIdentityOf(host)), hostFacts: host, inputs };
+    const currentConfig = actualValues?.config;
+    const node = { target: target.bindToMachine(machineIdentityOf(host)), hostFacts: host, inputs, currentConfig };
     const config = restoredFields.reduce(
         (current, { path }) => withField(current, path, readField(inputs.k0sConfig, path) ?? undefined),
-        actualValues?.config ?? {},
+        currentConfig ?? {},
     );
     const restored = restoredFields.length === 0 ? undefined : { content: JSON.stringify(config) };
     const missing = await findMissingFiles(node, restored, commandDeadline(), {});

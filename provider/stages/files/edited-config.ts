@@ -1,16 +1,17 @@
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
-import { namesConfig, type RuntimeConfig, tryReadYaml } from "../../cluster/controller";
+import { namesConfig, type RuntimeConfig, tryReadYaml } from "../../cluster/config-files";
 import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
 import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { FileFindings } from "../../model/machine/next-start";
 import type { HostOperation } from "../operation";
+import type { RunningNode } from "./files-in-use";
 
 /** For `pulumi refresh`: the fixed settings that were edited in k0s.yaml since k0s started. */
 export async function inspectEditedConfig(
-    { target, hostFacts, inputs }: Pick<HostOperation, "target" | "hostFacts" | "inputs">,
+    { target, hostFacts, inputs, currentConfig }: RunningNode & Pick<HostOperation, "inputs">,
     deadline: Deadline,
 ): Promise<FileFindings | undefined> {
     // A change of settings rewrites the file before it restarts k0s.
@@ -18,7 +19,8 @@ export async function inspectEditedConfig(
         return undefined;
     const args = hostFacts.units.controller?.args ?? [];
     const path = configPathOf(args);
-    const [file, runtime] = await Promise.all([path, RUNTIME_CONFIG].map((one) => tryReadYaml(target, one, deadline)));
+    const file = currentConfig ?? (await tryReadYaml(target, path, deadline));
+    const runtime = await tryReadYaml(target, RUNTIME_CONFIG, deadline);
     const running = (runtime as RuntimeConfig | undefined)?.spec?.nodeConfig;
     const names = findPendingFixedEdits({ file, running, declared: inputs.k0sConfig }, args);
     if (names.length === 0) return undefined;

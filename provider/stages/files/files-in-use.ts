@@ -26,10 +26,12 @@ type Files = NodeInputs["files"];
 /** A file's `path`, and the setting or file that refers to it (`from`). */
 type Reference = Pick<FileReference, "path" | "from">;
 
-interface RunningNode {
+export interface RunningNode {
     readonly target: Host;
     readonly hostFacts: HostFacts;
     readonly inputs: Pick<NodeInputs, "dataDir">;
+    /** The parsed k0s.yaml, if the caller has just read it. */
+    readonly currentConfig?: unknown;
 }
 
 /** Matches the k0s.yaml settings of components that cannot start if a referenced file is missing. */
@@ -197,10 +199,11 @@ async function selectAbsent(host: Host, references: readonly Reference[], deadli
 
 /** Parses `config`. Without `config`, reads the k0s.yaml of the host's controller service, if any. */
 async function readConfig(
-    { target, hostFacts }: RunningNode,
+    { target, hostFacts, currentConfig }: RunningNode,
     config: Pick<PlannedContent, "content"> | undefined,
     deadline: Deadline,
 ): Promise<unknown> {
+    if (config === undefined && currentConfig !== undefined) return currentConfig;
     const args = hostFacts.units.controller?.args;
     const path = args && configPathOf(args);
     const content = config?.content ?? (path && (await target.readFile(path, deadline))?.toString("utf8"));

@@ -3,11 +3,11 @@ import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 import { inspectDropIns } from "./drop-ins";
 import { inspectDefaultConfig, inspectEditedConfig } from "./edited-config";
-import { inspectConfigFiles, inspectProfileFiles } from "./files-in-use";
+import { inspectConfigFiles, inspectProfileFiles, type RunningNode } from "./files-in-use";
 
 /** Warns of problems in the files that k0s reads at its start. Returns those that only an administrator can repair. */
 export async function inspectStartFiles(
-    node: Pick<HostOperation, "target" | "hostFacts" | "inputs" | "cluster" | "log">,
+    node: RunningNode & Pick<HostOperation, "inputs" | "cluster" | "log">,
 ): Promise<string[]> {
     const reported: string[] = [];
     for (const inspect of [

@@ -7,7 +7,7 @@ import { beginChange } from "../../basics/cancel-scope";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { readYaml, type RuntimeConfig } from "../../cluster/controller";
+import { readYaml, type RuntimeConfig } from "../../cluster/config-files";
 import { ENVIRONMENT_FLAGS, REGISTRATION_FLAGS } from "../../decide/host/unit-flags";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";

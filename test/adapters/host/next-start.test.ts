@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
+import { findDifferingFlags } from "../../../provider/decide/declared/flags";
 import { findStartProblems } from "../../../provider/decide/host/next-start";
 import { describeWithBothToolsets, runStepsInNamespace } from "../../world/support/namespace";
 
@@ -152,6 +153,24 @@ describeWithBothToolsets("the probe of the next start", () => {
             // k0s 1.34 rejects the flag.
             [`echo '[ $# = 3 ]' >config`, "other-flags", "config-newer"],
         ]);
+    }).timeout("1m");
+
+    it("hides the values of exactly those flags that are not compared with the program", () => {
+        const flags = [
+            "--a-token=x",
+            "--b=--password=x",
+            "--c=secret=x",
+            `--d=${"A".repeat(200)}`,
+            "--e=_abcdef.0123456789abcdef",
+            "--f=x",
+        ];
+        const setup = `${RUNNING}\n${SYSTEMD}\nsed -i 's/--labels=a=b/${flags.join(" ")}/' ${UNIT}`;
+        const [, probe] = runStepsInNamespace([setup, PROBE]);
+        const args = parseHostProbe(probe?.stdout ?? "", "c1", "/var/lib/k0s").units.controller?.args ?? [];
+        assert.deepEqual(
+            findDifferingFlags([], flags),
+            flags.filter((flag) => args.includes(flag)).map((flag) => flag.split("=")[0]),
+        );
     }).timeout("1m");
 
     it("restores the binary that runs, and never replaces another", () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MARKER_PATH } from "../../../provider/adapters/host";
+import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { ETCD_QUOTA, etcdQuotaOf } from "../../../provider/model/settings/etcd-quota";
 import { LOCAL_BALANCER_ENABLED } from "../../../provider/model/settings/table";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
