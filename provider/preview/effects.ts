@@ -152,7 +152,9 @@ function maintenanceEffect(old: NodeOutputs, news: RawObject): Announcement | un
         Array.isArray(commands) ? `runs ${formatCount(commands.length, "command")}` : "may run commands",
         REBOOT_EFFECTS[String(reboot)] ?? "may be REBOOTED",
     ];
-    const text = `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
+    const mayUpgrade = !isDeepStrictEqual(commands, []) && objectOrEmpty(news["k0s"])["version"] === undefined;
+    const note = mayUpgrade ? "; the commands may upgrade a packaged k0s" : "";
+    const text = `maintenance, unless the host has completed this ID: ${steps.join(", ")}${note}`;
     return { text, impact: reboot === "never" ? "drain" : "reboot" };
 }
 

@@ -4,7 +4,7 @@ import { RefusedError } from "../basics/errors";
 import { shortList } from "../basics/text";
 import {
     type SettingChange,
-    compareDeclaredSettings,
+    listUpdateChanges,
     namesWithEffect,
     refuseFixedSettings,
     settingWarnings,
@@ -18,7 +18,7 @@ import { nextRevision } from "../state/worker-settings";
 
 /** An unfinished join may have failed because of its settings, so any of them may be corrected. */
 export function declaredChangesOf(old: NodeOutputs, news: RawObject): SettingChange[] {
-    return old.status === "joining" ? [] : compareDeclaredSettings(old, news);
+    return old.status === "joining" ? [] : listUpdateChanges(old, news);
 }
 
 const EFFECTS: readonly (readonly [SettingEffect, (names: string) => string])[] = [

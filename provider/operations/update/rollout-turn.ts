@@ -168,6 +168,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
             : undefined;
     try {
         await updateNode(operation, plan);
+        run.outputs.controllers.expectRestore(clusterId, plan.repair.values);
     } catch (error) {
         if (shouldStopRollout(operation, plan, error))
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
@@ -234,7 +235,9 @@ function reportUnfinishedWork(
     // An upgrade is "abandoned" if the controllers run different versions and the program will not finish upgrading.
     const node = { ...operation, version: observed.k0sVersion };
     const abandonedUpgrade = describeAbandonedUpgrade(facts.cluster, facts.requested, node);
-    const drift = abandonedUpgrade === undefined ? [] : [otherDrift(abandonedUpgrade)];
+    // The other controllers' maintenance finishes an upgrade that a package has begun.
+    const isMaintained = plan.maintenance !== undefined && plan.maintenance.nextStep !== "nothing";
+    const drift = abandonedUpgrade === undefined || isMaintained ? [] : [otherDrift(abandonedUpgrade)];
     // An update that neither restarts k0s nor applies settings, such as that of a label, leaves a failing process as it is.
     const keepsProcesses = isNodeWorking(plan.repair) && !causesDisruption(plan.sequence, "restart");
     if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
