@@ -79,11 +79,15 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
 }
 
 /** Warns of problems in the files that the configuration refers to. Returns those that only an administrator can repair. */
-async function inspectHostFiles(session: Session, { cluster, nodeName }: Facts, host: HostFacts): Promise<string[]> {
+async function inspectHostFiles(
+    session: Session,
+    { cluster, nodeName, actualValues }: Facts,
+    host: HostFacts,
+): Promise<string[]> {
     const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
     await warnOfMissingDefaults(node);
     const target = session.target.bindToMachine(machineIdentityOf(host));
-    return inspectStartFiles({ ...node, target });
+    return inspectStartFiles({ ...node, target, currentConfig: actualValues?.config });
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */

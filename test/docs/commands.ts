@@ -133,7 +133,8 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npm ci", ci("npm ci")],
         ["pulumi refresh --preview-only --non-interactive --expect-no-changes", DRIFT],
         [
-            `pulumi stack export | jq -e '[.deployment.resources[] | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,
+            `pulumi stack export | jq -e '[.deployment.resources[]
+    | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,
             DRIFT,
         ],
     ],

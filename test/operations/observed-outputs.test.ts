@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
+import { ConnectionError } from "../../provider/basics/errors";
 import { Run } from "../../provider/run/run";
 import {
     outputsOfPartialJoin,
@@ -32,6 +33,14 @@ describe("the outputs of a node that is ready", () => {
             k0sVersion: "v1.36.3+k0s.2",
             apiServer: undefined,
         });
+    });
+
+    it("keep the reported drift if the host cannot be checked", async () => {
+        const { operation } = buildOperation({ hostFacts: controllerHost("c3") });
+        operation.target.probe = () => Promise.reject(new ConnectionError({ stage: "probing", what: "no response" }));
+        const inputs = { ...operation.inputs, timeouts: { ...operation.inputs.timeouts, connect: 1 } };
+        const { reported } = await readReadyOutputs({ ...operation, inputs }, new Run(), ["the binary does not run"]);
+        assert.deepEqual(reported, ["the binary does not run"]);
     });
 
     it("say of a worker through which API server it joined", async () => {

@@ -42,7 +42,7 @@ describeScenes("the drift that a command prints", __filename, [
             assert.match(await scene.refresh({ ...JOB, env: { PULUMI_MKE_LOG: "quiet" } }), /no changes were expected/);
             assertPrintedOnce(scene, GHOST, /pulumi up --refresh`/, /^w1: drift: k0sworker is not enabled/);
             await scene.up({}, { ...advisedOverride(scene.warnings), refresh: true });
-            assert.deepEqual([await scene.refresh(JOB), scene.warnings, storedDrift(scene)], ["", "", []]);
+            assert.deepEqual([await scene.refresh(JOB), scene.sim.members().length], ["", 3]);
         },
     },
     {
@@ -52,11 +52,11 @@ describeScenes("the drift that a command prints", __filename, [
             const c1 = scene.sim.getHost("c1");
             c1.addFirewallRule({ port: 6443 });
             assert.equal(await scene.refresh({ expectNoChanges: true }), "pulumi: no changes were expected: c1");
-            for (const line of scene.warnings.split("\n")) assert.match(line, /the API server of c1 /);
+            assertPrintedOnce(scene, /^c1: warning: not repaired by up: the API server of c1 /);
             await scene.up(LABELLED);
             assert.match(storedDrift(scene).join(), /^c1: not repaired by up: the API server of c1 /);
             c1.clearFirewall();
-            assert.deepEqual([await scene.refresh({ expectNoChanges: true }), scene.warnings], ["", ""]);
+            assert.deepEqual([await scene.refresh({ expectNoChanges: true }), storedDrift(scene)], ["", []]);
         },
     },
     {

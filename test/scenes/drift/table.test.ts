@@ -58,7 +58,14 @@ async function playRow(scene: Scene, row: DriftRow, role: Role, origin: Origin, 
         assert.deepEqual([storedDrift(scene), await refreshedDrift(scene)], [drift, drift]);
         assert.ok(typeof undo === "function", "the row must say how an administrator repairs it");
         await (undo as NonNullable<DriftRow["undo"]>)(host, scene);
-    } else assert.deepEqual(storedDrift(scene), []);
+    } else {
+        assert.deepEqual(storedDrift(scene), []);
+        const restarts = outcome === "restarted" && daemon !== undefined;
+        assert.match(
+            scene.log.join("\n"),
+            restarts ? /Effect: repaired; k0s restarts/ : /Effect: repaired without a restart/,
+        );
+    }
 
     host.powerOff();
     host.powerOn();
