@@ -168,7 +168,6 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
             : undefined;
     try {
         await updateNode(operation, plan);
-        run.outputs.controllers.expectRestore(clusterId, plan.repair.values);
     } catch (error) {
         if (shouldStopRollout(operation, plan, error))
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
