@@ -66,8 +66,8 @@ export async function runUpdate(request: UpdateRequest): Promise<UpdateResult> {
     return olds.status === "joining" ? apply() : rollout.participate(participant, apply);
 }
 
-/** Updates a worker with its stored inputs, which points it at a controller that stays. */
-export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<void> {
+/** Updates a worker with its stored inputs, which points it at a controller that stays. False if that is blocked. */
+export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<boolean> {
     // A departing worker lists only the old controllers, and nothing links those to the ones that this run has created.
     for (const { outs } of run.outputs.controllers.listInCluster(olds.clusterId))
         run.controllers.remember({ ...expandControllers(outs) });
@@ -76,6 +76,7 @@ export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<void>
         takeTurn(update, "redirect", await updateOnHost(update, { work: "redirect", hasTurn: false })),
     );
     if (result.kind === "blocked") update.participant.log.warn(`it cannot be redirected: ${result.what}`);
+    return result.kind !== "blocked";
 }
 
 function rollingUpdateOf(request: UpdateRequest): RollingUpdate {
