@@ -19,13 +19,14 @@ const STAGE = "holding the lock";
  * How many consecutive conflicts make a write fail. Writes are retried because other clients may annotate the Lease.
  */
 const MAX_CONFLICTS = 3;
+const WARNING_INTERVAL_MS = 60_000;
 
 /** Opens another connection to the cluster, for when the operation's own connection is lost. */
 export type OpenFallbackConnection = () => Promise<{ readonly kube: Kube; close(): void }>;
 
 export interface HeldLock {
     /** Rereads the Lease. Throws a LockError if this operation no longer holds it or the last renewal is too old. */
-    assertHeld(): Promise<void>;
+    assertHeld(options?: { readonly acceptsExpiry: boolean }): Promise<void>;
     /** Sets the Lease's duration, until the next call. */
     setLeaseDuration(seconds: number): Promise<void>;
     /** Records the operation in the Lease. Call it before the first change (safety.md 11). */
@@ -54,6 +55,7 @@ export class HeldLease implements HeldLock {
     private writtenRecord: RecordSubject | undefined;
     private lostReason: string | undefined;
     private skipsRelease = false;
+    private warnedAt = -Infinity;
     private renewalLoop: Promise<void> = Promise.resolve();
 
     constructor(
@@ -77,10 +79,11 @@ export class HeldLease implements HeldLock {
         this.renewalLoop = this.renewUntilStopped();
     }
 
-    async assertHeld(): Promise<void> {
-        this.requireRecentRenewal();
+    async assertHeld({ acceptsExpiry } = { acceptsExpiry: false }): Promise<void> {
+        this.requireNotLost();
+        if (!acceptsExpiry) this.requireRecentRenewal();
         await this.requestQueue.run(() => this.reload());
-        this.requireRecentRenewal();
+        if (!acceptsExpiry) this.requireRecentRenewal();
     }
 
     async setLeaseDuration(seconds: number): Promise<void> {
@@ -172,7 +175,10 @@ export class HeldLease implements HeldLock {
         } catch (error) {
             // The API can be briefly unavailable during a join or leave. `assertHeld` fails if the outage lasted too
             // long. An abandoned lock has no cluster left.
-            if (!this.skipsRelease) this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
+            const now = this.timing.clock.monotonic();
+            if (this.skipsRelease || now - this.warnedAt < WARNING_INTERVAL_MS) return false;
+            this.warnedAt = now;
+            this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
     }

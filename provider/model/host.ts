@@ -211,6 +211,8 @@ export interface HostMarker {
     readonly maintenance?: MaintenanceRecord;
     /** The node's health before a change. Kept until the node passes the same checks again (safety.md 36). */
     readonly baseline?: NodeHealth;
+    /** A change has yet to be verified, and the host has its `RestorePoint`. */
+    readonly hasRestorePoint?: true;
 }
 
 /** The inputs of the last join or reconfiguration. The state lacks them if the run was killed before Pulumi saved it. */

@@ -27,6 +27,7 @@ import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { waitForProcesses } from "../stages/health/processes";
+import { requireWritesAfterReload } from "../stages/health/writes";
 import { recordCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -35,6 +36,7 @@ import { captureAppliedSettings, capturePreviousInputs } from "../stages/record-
 import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { requireStartable, versionsBeforeStop } from "../stages/service/require-startable";
+import { saveRestorePoint } from "../stages/service/restore-point";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
@@ -82,7 +84,9 @@ type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => 
 const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> = {
     // Writes the `files` input to the host.
     files: ({ hostFacts }, { changes, isResumed }) => [
+        (operation) => saveRestorePoint(operation, changes.previous),
         writeManagedFiles,
+        requireWritesAfterReload,
         // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
         // callback keeps the files of the last successful run if the settings change, because the old settings may
         // refer to those files.
@@ -181,6 +185,7 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
     return [
         plan.restart && transferEtcdLeadership,
         operation.kind === "controller" && (() => capturePreviousInputs(operation, changes.previous)),
+        (plan.restart || isStopped) && (() => saveRestorePoint(operation, changes.previous, plan)),
         step(reconfigureNode, plan, { stopped: isStopped }),
         !plan.restart && !isStopped && repairSteps,
     ];

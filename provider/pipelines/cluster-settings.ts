@@ -10,11 +10,13 @@ import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { settleEffects } from "../effects";
+import { withRollbackLock } from "../lock/rollback-lock";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
 import { SERVICE_RANGE_ARGUMENT } from "../model/settings/table";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
+import { adviseOnChanges } from "../decide/settings/write-outage";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
 import { acceptDegradedCommand } from "../model/checks/health";
@@ -27,6 +29,7 @@ import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { waitForWorkingCluster, observeHarm } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
+import { requireWrites } from "../stages/health/writes";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
@@ -39,15 +42,14 @@ import {
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
 import { type HostOperation, newProgress, runsWorkloads } from "../stages/operation";
-import {
-    buildOperationRecord,
-    captureAppliedSettings,
-    recordReconfigure,
-    writeHostMarker,
-} from "../stages/record-operation";
+import { buildOperationRecord, captureAppliedSettings, recordReconfigure } from "../stages/record-operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
-import { requireRestartable, rewriteDynamicConfig } from "../stages/service/reconfigure-service";
+import {
+    requireRestartable,
+    restartWithNewSettings,
+    rewriteDynamicConfig,
+} from "../stages/service/reconfigure-service";
 import { commandDeadline } from "../stages/timing";
 import { runSteps, step } from "./pipeline";
 import {
@@ -57,7 +59,7 @@ import {
     restartOrRollBack,
     writeSettings,
 } from "./reconfigure-node";
-import { runStopHooks } from "./restart";
+import { runStopHooks, waitForK0sAfterRestart } from "./restart";
 import { returnToService } from "./return-to-service";
 import { type PhaseFailure, runChangePhases } from "./run-phases";
 import { prepareToStop } from "./switch-version";
@@ -103,7 +105,13 @@ export async function spreadToKubelets(
         const node = await cluster.kube.node(controller.nodeName);
         if (node === undefined || listPendingSettings(node).length === 0) continue;
         const opened = await controller.open();
-        if (listSettingsToLoad(node, inputs, opened.hostFacts.units.controller?.args ?? []).length === 0) continue;
+        const toLoad = listSettingsToLoad(node, inputs, opened.hostFacts.units.controller?.args ?? []);
+        if (toLoad.length === 0) continue;
+        if (opened.keepsRunning === true) {
+            const what = `${opened.nodeName} must restart to load ${shortList(toLoad)}`;
+            operation.log.warn(`${what}, which this run has not announced: run ${recoveryCommand(inputs)}`);
+            continue;
+        }
         await checkWorkerProfile(opened);
         await waitForMkeDefragmentation(opened);
         await restartController(opened, { isOutage: false, awaitsNode: true });
@@ -111,19 +119,27 @@ export async function spreadToKubelets(
     }
 }
 
+interface RestartOptions {
+    readonly isOutage: boolean;
+    readonly awaitsNode: boolean;
+    /** The usual checks cannot pass until the last controller has its old settings. */
+    readonly rejectsWrites?: boolean;
+}
+
 /** Restarts a controller outside its own turn, with the same precautions. An outage skips the waits for the load balancer. */
-async function restartController(
-    controller: HostOperation,
-    options: { readonly isOutage: boolean; readonly awaitsNode: boolean },
-): Promise<void> {
+async function restartController(controller: HostOperation, options: RestartOptions): Promise<void> {
     const baseline = options.isOutage ? {} : await measureBalancerRotation(controller);
     const operation = { ...controller, progress: { ...newProgress(), baseline } };
     throwIfNodeRenamed(operation);
     const phases = {
         changing: [
             [step(runStopHooks, options), prepareToStop],
-            step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false }),
-            [waitForProcesses, waitForKubelet, options.awaitsNode && waitForNode],
+            options.rejectsWrites
+                ? [step(restartWithNewSettings, { stopped: false }, () => undefined), waitForK0sAfterRestart]
+                : [
+                      step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false }),
+                      [waitForProcesses, waitForKubelet, options.awaitsNode && waitForNode],
+                  ],
         ],
         returning: step(returnToService, { stoppedHost: operation, isDrained: false }),
         verifying: waitForBalancerRotation,
@@ -146,6 +162,12 @@ export async function revertIfClusterIsHarmed(
     { phase, error }: PhaseFailure,
 ): Promise<unknown> {
     const { value: trial } = update.trial;
+    const { isOutage: rejectsWrites = false, isRestored = false } = operation.progress.writeWatch ?? {};
+    // If its own rollback was impossible, so are the others. If that has not helped, another controller has the setting too.
+    if (rejectsWrites)
+        return isRestored && operation.peers.listControllers().length > 0
+            ? revertHarmfulSettings(operation, update, error)
+            : error;
     if (phase === "checkingCluster") return revertHarmfulSettings(operation, update, error);
     if (trial === undefined || !(error instanceof MkeError) || !["changing", "verifying"].includes(phase)) return error;
     // A Node that is still drained keeps system pods from rolling out, whatever the settings.
@@ -166,7 +188,8 @@ export async function revertIfClusterIsHarmed(
  * Undoes the edit on every controller that has it, because any of them may lead later. Returns `harm`, with advice on
  * the outcome.
  */
-async function revertHarmfulSettings(operation: HostOperation, update: UpdateContext, harm: unknown): Promise<unknown> {
+async function revertHarmfulSettings(changed: HostOperation, update: UpdateContext, harm: unknown): Promise<unknown> {
+    const operation = withRollbackLock(changed);
     const {
         trial: { value: trial },
         changes: { settings, previous },
@@ -192,20 +215,31 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         previous.files,
     );
     const reverted: string[] = [];
+    const { writeWatch: watch } = operation.progress;
+    const rejectsWrites = watch?.isOutage === true;
+    const nextStep = watch?.point.changes.length ? adviseOnChanges(watch.point) : "Correct or revert the edit.";
+    const advice = harm.message.includes(nextStep) ? "" : ` ${nextStep}`;
+    const postponed: (() => Promise<void>)[] = [];
+    const write = async (action: () => Promise<void>): Promise<unknown> =>
+        rejectsWrites ? postponed.push(action) : action();
     try {
-        const isUrgent = isOutage((await bestEffort(observeHarm(operation, trial))) ?? {}, trial.nodeNames);
-        await revertController(await withFreshHostFacts(operation), ownInputs, isUrgent);
+        const isUrgent =
+            rejectsWrites || isOutage((await bestEffort(observeHarm(operation, trial))) ?? {}, trial.nodeNames);
+        const options = { isOutage: isUrgent, awaitsNode: false, rejectsWrites };
+        await write(await revertController(await withFreshHostFacts(operation), ownInputs, options));
         reverted.push(operation.nodeName);
-        await releaseTurn();
+        await write(releaseTurn);
         for (const peer of controllers) {
             const inputs = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
             if (isDeepStrictEqual(settingsOf(inputs), settingsOf(peer.inputs))) continue;
             // The load balancer must not lose its last target, so the first controller must be back in it by now.
             if (isUrgent && reverted.length === operation.clusterFacts.members.length - 1)
                 await bestEffort(waitForBalancerRotation(operation));
-            await revertController(await peer.open(), inputs, isUrgent);
+            await write(await revertController(withRollbackLock(await peer.open()), inputs, options));
             reverted.push(peer.nodeName);
         }
+        operation.progress.writeWatch = watch && { point: watch.point, isRestored: true, failures: [] };
+        if (rejectsWrites) await runSteps(operation, [requireWrites, postponed]);
         await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
         await waitForWorkingCluster(operation, trial, { isRecovery: true }).catch(async (error: unknown) => {
             await bestEffort(settleEffects(operation, "unrecovered"));
@@ -213,23 +247,30 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         });
     } catch (error) {
         const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
-        return harm.withAddedAdvice(`${outcome} Revert the edit and run ${recoveryCommand(operation.inputs)}.`);
+        return harm.withAddedAdvice(`${outcome}${advice} Then run ${recoveryCommand(operation.inputs)}.`);
     }
     const kept = ((await bestEffort(listProtectedCharts(operation))) ?? [])
         .filter(({ isEmpty }) => isEmpty)
         .map(({ release }) => ` Also after a revert, ${describeKeptRelease(release)}.`);
     if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(` ${ENCRYPTION_STAYS}`);
     return harm.withAddedAdvice(
-        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")} Correct or revert the edit. ${waiver}`,
+        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice} ${waiver}`,
     );
 }
 
-/** The record stays in the lock and the marker, so that the next run updates the controller, and knows which settings worked. */
-async function revertController(changed: HostOperation, inputs: NodeInputs, isUrgent: boolean): Promise<void> {
+/**
+ * The record stays in the lock and the marker, so that the next run updates the controller, and knows which settings
+ * worked. Returns the remaining steps, which write through the API.
+ */
+async function revertController(
+    changed: HostOperation,
+    inputs: NodeInputs,
+    options: RestartOptions,
+): Promise<() => Promise<void>> {
     const operation = { ...changed, inputs };
     const harmful = settingsWithVariables(changed.inputs);
     const plan = await compareSettings(operation, harmful);
-    if (plan === undefined) return;
+    if (plan === undefined) return () => Promise.resolve();
     // A Service range needs no permission to be widened, so it needs none to return.
     const refusal = refuseFixedSettings(plan.changes, [...operation.permittedSettings, SERVICE_RANGE_ARGUMENT]);
     if (refusal !== undefined) throw new RefusedError(refusal);
@@ -246,10 +287,13 @@ async function revertController(changed: HostOperation, inputs: NodeInputs, isUr
         plan.config && (() => requireReferencedFiles(operation, plan.config, commandDeadline())),
         plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
         step(writeSettings, plan),
-        plan.restart && step(restartController, { isOutage: isUrgent, awaitsNode: false }),
-        step(reconcileControlPlaneTaint, harmful),
+        plan.restart && step(restartController, options),
         () => captureAppliedSettings(operation, commandDeadline()),
-        () => writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()),
-        plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
     ]);
+    return () =>
+        runSteps(operation, [
+            step(reconcileControlPlaneTaint, harmful),
+            step(recordReconfigure, { ...record, restart: false, isRolledBack: true }),
+            plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
+        ]);
 }

@@ -3,7 +3,7 @@
  * cluster. New settings can keep k0s from starting, so a failed restart is rolled back to the old settings.
  *
  * After the restart, the node is checked in this order:
- * - `waitForK0sAfterRestart`: k0s responds. A controller's etcd member is healthy, or a worker's kubelet runs.
+ * - `waitForK0sAfterRestart`: k0s responds. A controller accepts writes and its etcd member is healthy, or a worker's kubelet runs.
  * - `verifyAfterRestart`: for a controller, the etcd cluster and the Kubernetes API work. For a worker, the operation
  *   still holds its lock. A failure here causes no rollback.
  * - `waitForKubelet`: a controller's kubelet runs, although its Node may still be NotReady.
@@ -13,17 +13,21 @@
  * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped. `step(f, x)` stands for the
  * call `f(operation, x)`.
  */
-import { CommandError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
+import { CommandError, ConnectionError, type MkeError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/identity/identity";
+import { adviseOnChanges } from "../decide/settings/write-outage";
 import { settleEffects } from "../effects";
+import { withRollbackLock } from "../lock/rollback-lock";
 import { usesDynamicConfig } from "../model/machine/flags";
 import { HEALTH_CHECK } from "../model/checks/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/membership/node-lookup";
 import { ENCRYPTION } from "../model/settings/table";
 import { waitForProcesses } from "../stages/health/processes";
+import { requireWrites } from "../stages/health/writes";
+import { listEtcdPeers, recordRollback } from "../stages/service/restore-point";
 import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
@@ -187,15 +191,36 @@ async function rollBack(
     cause: unknown,
     phase: RestartPhase,
 ): Promise<unknown> {
-    if (phase === "checking" || phase === "confirming") return cause;
-    if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings(cause)) return cause;
+    const { writeWatch: watch } = operation.progress;
+    if (!mayBeCausedBySettings(cause)) return cause;
+    if (watch?.isOutage !== true && (phase === "checking" || phase === "confirming")) return cause;
+    if (watch !== undefined) watch.isRollbackTried = true;
+    const explain = (error: MkeError): MkeError =>
+        watch?.isOutage ? error.withAddedAdvice(adviseOnChanges(watch.point)) : error;
+    if ([plan.rollbackFiles, watch?.point.settings ?? [], watch?.point.files ?? []].flat().length === 0)
+        return explain(cause);
     try {
-        return cause.withAddedAdvice(await restoreSettings(operation, plan, phase));
+        return explain(cause.withAddedAdvice(await restoreSettings(operation, plan, phase)));
     } catch (error) {
         const reason = messageOf(error);
         operation.log.warn(`the old settings could not be restored: ${reason}`);
-        return cause.withAddedAdvice(`Its old settings could not be restored: ${reason.split("\n", 1).join()}.`);
+        return explain(
+            cause.withAddedAdvice(`Its old settings could not be restored: ${reason.split("\n", 1).join()}.`),
+        );
     }
+}
+
+/** For a failure outside `restartOrRollBack`, which may be only a symptom of rejected writes. Returns the error to throw. */
+export async function rollBackIfWritesFail(
+    operation: HostOperation,
+    plan: ReconfigurePlan | undefined,
+    cause: unknown,
+): Promise<unknown> {
+    const { writeWatch: watch } = operation.progress;
+    if (watch === undefined || watch.isRestored || watch.isRollbackTried || cause instanceof ConnectionError)
+        return cause;
+    const outage = await requireWrites(operation).catch((error: unknown) => error);
+    return watch.isOutage ? rollBack(operation, plan ?? RESTART_ONLY_PLAN, outage, "recovering") : cause;
 }
 
 export function mayBeCausedBySettings(error: unknown): error is TimeoutError | CommandError {
@@ -206,32 +231,40 @@ export const ENCRYPTION_STAYS = `The new ${ENCRYPTION} stays, because objects ma
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
 export async function restoreSettings(
-    operation: HostOperation,
+    changed: HostOperation,
     plan: ReconfigurePlan,
     phase: RestartPhase,
 ): Promise<string> {
+    const operation = withRollbackLock(changed);
     const { log } = operation;
-    if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
+    const { point, hasServed = false } = operation.progress.writeWatch ?? {};
+    if (point !== undefined && point.settings === undefined) {
+        await restorePreviousFiles(operation, undefined);
+        await requireWrites(operation);
+        return "Its old files were restored, and writes work again.";
+    }
+    if (!(await isRollbackQuorumSafe(operation, listEtcdPeers(operation), operation.cluster))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
         return "It keeps its new settings: k0s is responding, and another restart is unsafe while other etcd members are unhealthy.";
     }
     // `verifyAfterRestart` has shortened the lock's Lease, which must outlast the second restart too.
-    if (phase === "recovering" && operation.kind === "controller") await extendLockLease(operation);
-    const encryptedFiles = phase === "recovering" ? plan.encryptedRollbackFiles : undefined;
-    await restorePreviousFiles(operation, { ...plan, rollbackFiles: encryptedFiles ?? plan.rollbackFiles });
+    if (phase !== "starting" && operation.kind === "controller") await extendLockLease(operation);
+    const encryptedFiles = phase !== "starting" || hasServed ? plan.encryptedRollbackFiles : undefined;
+    // The restore point always keeps a new encryption, because a later run cannot tell whether it was used.
+    const settings = plan.encryptedRollbackFiles === undefined ? point?.settings : encryptedFiles;
+    await restorePreviousFiles(operation, settings ?? plan.rollbackFiles);
     try {
         await waitForK0sAfterRestart(operation);
         if (phase === "recovering") await waitForRecovery(operation);
     } catch (error) {
+        if (operation.progress.writeWatch?.isOutage === true) {
+            await bestEffort(recordRollback(operation));
+            return "Its old settings were restored, but that alone has not ended the outage.";
+        }
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
-    // k0s runs with the old settings again. Record that, so that k0s is not restarted when the user reverts the Pulumi
-    // program. If this write fails, the only cost is an unnecessary restart.
-    const record = operation.progress.marker.operation;
-    if (record?.kind === RECONFIGURE || record?.kind === "add")
-        await writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()).catch(
-            () => undefined,
-        );
+    // If this write fails, the only cost is an unnecessary restart.
+    if (operation.progress.marker.operation !== undefined) await bestEffort(recordRollback(operation));
     // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
     // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block
     // c1.

@@ -5,6 +5,7 @@
  *
  * update-phases.ts has the steps of each phase, and run-phases.ts runs them.
  */
+import { bestEffort } from "../basics/best-effort";
 import { MkeError } from "../basics/errors";
 import { causesDisruption, withoutRepairs } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
@@ -14,12 +15,15 @@ import { checkExternalAddress } from "../stages/checks/external-address";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
 import type { HostOperation } from "../stages/operation";
 import { repairNextStart } from "../stages/service/repair-next-start";
+import { discardRestorePoint } from "../stages/service/restore-point";
 import { action } from "../stages/stage";
+import { requireAnnouncedRestart } from "./announced-restart";
 import { revertIfClusterIsHarmed } from "./cluster-settings";
 import { runUpdateChecks, updateContextOf } from "./update-checks";
 import { holdPoolSlot } from "./drain";
 import { around, pipeline, step, runSteps, titlesOf } from "./pipeline";
 import { registerExistingNode } from "./reconcile-node";
+import { rollBackIfWritesFail } from "./reconfigure-node";
 import { CHANGE_PHASES, runChangePhases } from "./run-phases";
 import { type CheckedUpdate, checkedUpdateOf, phasesOf } from "./update-phases";
 
@@ -41,6 +45,7 @@ const applyUpdate = pipeline((operation: HostOperation, update: CheckedUpdate) =
     const { maintenance, changes, repair } = update;
     const phases = step(action(runPhases, listTitles), update);
     return [
+        () => requireAnnouncedRestart(operation, update),
         // Warn if the API's external address would not work while this controller is stopped.
         update.stopsK0s && step(checkExternalAddress, "stop"),
         // `holdPoolSlot` waits until `pool.maxUnavailable` allows another node to be unavailable.
@@ -61,8 +66,14 @@ async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promi
     const operation = { ...unchanged, wasAlreadyChanged };
     const uncordons = update.drain || update.repair.uncordon;
     const failure = await runChangePhases(operation, steps, { stopsK0s: update.stopsK0s, uncordons });
-    if (failure !== undefined)
-        throw withResumeAdvice(operation, update, await revertIfClusterIsHarmed(operation, update, failure));
+    if (failure === undefined) return;
+    const cause = await rollBackIfWritesFail(operation, update.reconfigure.value, failure.error);
+    const error = await revertIfClusterIsHarmed(operation, update, { ...failure, error: cause });
+    // The next run needs the restore point unless the old settings are back, and accept writes.
+    const { isRestored, succeededAt, failures = [] } = operation.progress.writeWatch ?? {};
+    if (isRestored && succeededAt !== undefined && failures.length === 0)
+        await bestEffort(discardRestorePoint(operation));
+    throw withResumeAdvice(operation, update, error);
 }
 
 function listTitles(operation: HostOperation, update: CheckedUpdate): string[] {

@@ -30,6 +30,7 @@ import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { recordRolloutTurn } from "../stages/record-update";
 import { protectReleases, settleTakeovers } from "../stages/service/helm-takeovers";
+import { discardRestorePoint } from "../stages/service/restore-point";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
 import { changesControllerSettings, spreadToKubelets } from "./cluster-settings";
 import { type UpdateContext, withComparedSettings } from "./update-checks";
@@ -96,6 +97,7 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
             step(waitForWorkingCluster, trial, { isRecovery: false }),
         ],
         finishing: [
+            discardRestorePoint,
             restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
             operation.kind === "controller" && [

@@ -1,5 +1,6 @@
 import { Deadline, waitFor } from "../basics/deadline";
-import type { Operation } from "./operation";
+import { checkWrites } from "./health/writes";
+import type { HostOperation, Operation } from "./operation";
 import { commandDeadline, LONG_LEASE_SECONDS, SHORT_LEASE_SECONDS } from "./timing";
 import { withProgressLog } from "../basics/progress";
 
@@ -22,9 +23,13 @@ export function extendLockLease(operation: Operation, seconds = LONG_LEASE_SECON
 }
 
 /** Restores the Lease's normal duration once the API is available again. */
-export function shortenLockLease(operation: Operation): Promise<void> {
+export function shortenLockLease(operation: Operation | HostOperation): Promise<void> {
     const deadline = Deadline.afterSeconds(operation.inputs.timeouts.api, "timeouts.api");
-    return withRetries(operation, () => operation.heldLock.setLeaseDuration(SHORT_LEASE_SECONDS), deadline);
+    const shorten = async (): Promise<void> => {
+        if ("target" in operation) await checkWrites(operation);
+        await operation.heldLock.setLeaseDuration(SHORT_LEASE_SECONDS);
+    };
+    return withRetries(operation, shorten, deadline);
 }
 
 async function withRetries(

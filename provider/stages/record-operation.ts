@@ -111,7 +111,7 @@ async function writeOperationRecord(
  * The Lease may still hold the record of an interrupted operation on this node. Writes that record again on behalf of
  * the current operation, so that the record is cleared when the current operation succeeds.
  */
-async function takeOverRecord({ heldLock, inputs }: InstallContext): Promise<void> {
+export async function takeOverRecord({ heldLock, inputs }: InstallContext): Promise<void> {
     const { unfinishedOperation } = heldLock;
     if (unfinishedOperation?.owner === inputs.owner && unfinishedOperation.target === inputs.host)
         await heldLock.record(unfinishedOperation);
@@ -164,7 +164,7 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: getCreatedItems(operation), environment, applied, maintenance }),
         ...(record?.kind !== "add" && omitUndefined({ baseline })),
-        ...omitUndefined({ lacking }),
+        ...omitUndefined({ lacking, hasRestorePoint: entries.hasRestorePoint }),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
@@ -195,10 +195,12 @@ export function recordedFiles(operation: InstallContext): NonNullable<HostMarker
  */
 export async function captureAppliedSettings(operation: InstallContext, deadline: Deadline): Promise<void> {
     const { kind, inputs, progress } = operation;
+    progress.marker.applied = appliedInputsOf(inputs);
+    // A postponed repair must still find the manual edit.
+    if (operation.keepsRunning === true) return;
     const environment = environmentHash(inputs.environment);
     const hasSettings = inputs.installFlags.length > 0 || environment !== undefined;
     const host = hasSettings ? await reprobe(operation, deadline) : undefined;
-    progress.marker.applied = appliedInputsOf(inputs);
     progress.marker.flags = host && managedServiceFlags(host.units[kind]?.args ?? [], inputs.installFlags);
     // An adopted node may not have the program's environment yet.
     progress.marker.environment = host?.environment === environment ? environment : undefined;

@@ -311,6 +311,12 @@ class KubeClient implements Kube {
         );
     }
 
+    async testWrite(): Promise<void> {
+        const path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases?dryRun=All";
+        const lease = { metadata: { name: "pulumi-mke-write-test" } };
+        await this.requester.writeRaw("POST", path, lease, { "Impersonate-User": "system:kube-scheduler" });
+    }
+
     async createLease(lease: NewLease): Promise<LeaseObject | undefined> {
         const now = formatMicroTime(new Date());
         const body = buildLeaseBody(lease, { acquireTime: now, renewTime: now });

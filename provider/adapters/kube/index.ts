@@ -101,6 +101,8 @@ export interface Kube {
 
     lease(namespace: string, name: string): Promise<LeaseObject | undefined>;
     leases(namespace: string, labelSelector?: string): Promise<readonly LeaseObject[]>;
+    /** Creates a Lease as a dry run. It acts as the scheduler, because no authorizer applies to the admin. */
+    testWrite(): Promise<void>;
     /** Returns undefined if the Lease already exists. */
     createLease(lease: NewLease): Promise<LeaseObject | undefined>;
     /** Returns undefined if the Lease has been modified or deleted. */

@@ -115,8 +115,9 @@ export class KubeRequester {
     }
 
     /** Creates or merge-patches an object as raw JSON, which keeps the fields that client-node's models lack. */
-    async writeRaw(method: "POST" | "PATCH", path: string, content: unknown): Promise<void> {
-        const headers = { "Content-Type": method === "POST" ? "application/json" : "application/merge-patch+json" };
+    async writeRaw(method: "POST" | "PATCH", path: string, content: unknown, extraHeaders: Query = {}): Promise<void> {
+        const type = method === "POST" ? "application/json" : "application/merge-patch+json";
+        const headers = { "Content-Type": type, ...extraHeaders };
         await sendOrThrow(this.transport, { method, path, headers, body: JSON.stringify(content) });
     }
 

@@ -54,7 +54,7 @@ export function judgeTraces(node: StoredNode, traces: Traces | undefined): "unfi
 export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: Traces | undefined): boolean {
     if (isOtherMachine(host, node)) return false;
     const marker = ownershipMarkerOf(host);
-    if (marker?.operation !== undefined || marker?.baseline !== undefined) return true;
+    if (marker?.operation !== undefined || marker?.baseline !== undefined || marker?.hasRestorePoint) return true;
     if (traces === undefined) return false;
     if (marker === undefined) return hasLeft(node, traces) && !hasK0sState(host);
     if (traces.isUpgrading === true && host.status.state === "responding" && host.status.version !== node.k0sVersion)

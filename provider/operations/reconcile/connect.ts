@@ -16,6 +16,7 @@ import {
 } from "./session";
 import { logOf } from "./target";
 import type { AbandonClusterHandler } from "./task";
+import { openAfterWriteOutage } from "./write-outage";
 
 /** Milliseconds between attempts to connect to a controller that is joining. */
 const JOIN_RETRY_MS = 5_000;
@@ -44,9 +45,11 @@ export async function connectOrRequestRetry<T>(
     const mayLearnOfCluster = purpose === "change" && awaitsControllerAddresses(run, inputs);
     try {
         // `probesEarly` starts reading the host's state while the search for a helper is still running.
-        return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
+        const open = (): Promise<Session> =>
+            openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
+        return await (purpose === "read" ? open() : openAfterWriteOutage(node, open));
     } catch (error) {
-        if (!(error instanceof MkeError) || error instanceof InputError) throw error;
+        if (!(error instanceof MkeError) || error instanceof InputError || error.topic === "k0s-settings") throw error;
         // While a cluster grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd
         // voter. So retry if this Pulumi run has planned the join of another controller. Each planned join registers
         // ("claims") its machine in `run.inFlight`.

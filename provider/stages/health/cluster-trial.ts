@@ -34,6 +34,7 @@ import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
 import { observeTrial, type TrialScope } from "./observe-trial";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
+import { checkWrites } from "./writes";
 import { settingsOf } from "../../decide/host/applied-inputs";
 
 const STAGE = "verifying the cluster";
@@ -251,6 +252,8 @@ function watchCluster(
     let outage: Deadline | undefined;
     let dnsReload: Deadline | undefined;
     const poll = async (): Promise<PollResult<undefined>> => {
+        const pendingReason = await checkWrites(operation);
+        if (pendingReason !== undefined) return { pendingReason };
         const observed = await observeTrial(operation, trial);
         first ??= observed;
         if (dnsReload === undefined && observed.dnsConfigVersion !== trial.dnsConfigVersion) {

@@ -3,26 +3,31 @@
  * and restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are
  * restored.
  */
+import { PORTS } from "../../adapters/k0s/paths";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import { describeMemberHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/rollout/restart";
-import type { Deadline } from "../../basics/deadline";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline } from "../../basics/deadline";
 import { RefusedError, ApiError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
+import type { ClusterConnection } from "../../cluster/controller";
 import type { RawObject } from "../../model/raw-object";
 import { preserveConfig } from "../files/write-configuration";
-import type { HostOperation } from "../operation";
+import type { HostContext, HostOperation, InstallContext } from "../operation";
+import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
-import { writeOrDeleteFile, type PlannedContent } from "./file-content";
+import { writeOrDeleteFile, type FileContent, type PlannedContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
 import { requireSameVersion, requireStillStartable } from "./require-startable";
+import { restoreSavedFiles } from "./restore-point";
 import { loggedStage, nothingToDo, stage } from "../stage";
-import { COMMAND_SECONDS } from "../timing";
+import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { reprobe } from "../reprobe";
 
 const RESTART_STAGE = "restarting k0s";
@@ -82,17 +87,17 @@ export const rewriteService = loggedStage(
     },
 );
 
-/** Rolls back a failed restart: restores the previous files and restarts k0s, so that the node is not left down. */
+/** Restores the previous files. Restarts k0s unless `settings` is undefined, for a change that restarted nothing. */
 export const restorePreviousFiles = loggedStage(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
-    async (operation: HostOperation, { rollbackFiles }: ReconfigurePlan, deadline: Deadline) => {
+    async (operation: InstallContext, settings: readonly FileContent[] | undefined, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
-        // The lock is a Kubernetes Lease. A controller cannot check it, because the failed restart may have taken the
-        // API down. Instead, the Lease was extended before the restart to cover this step.
-        if (kind === "worker") await heldLock.assertHeld();
-        await requireSameVersion(operation);
-        for (const file of rollbackFiles) await writeOrDeleteFile(operation, file, deadline);
+        await heldLock.assertHeld();
+        if (settings !== undefined) await requireSameVersion(operation);
+        await restoreSavedFiles(operation, deadline);
+        if (settings === undefined) return;
+        for (const file of settings) await writeOrDeleteFile(operation, file, deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },
@@ -155,17 +160,22 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
 
 /**
  * Whether etcd can tolerate the second restart that a rollback needs. For example, with members c1, c2 and c3, a
- * running c1 must not restart while c2 is down.
+ * running c1 must not restart while c2 is down. `peers` are the addresses of the other members.
  */
-export async function isRollbackQuorumSafe(operation: HostOperation, deadline: Deadline): Promise<boolean> {
-    const { target, kind, inputs, cluster, clusterFacts } = operation;
-    if (kind === "worker") return true;
+export async function isRollbackQuorumSafe(
+    host: HostContext,
+    peers: readonly string[],
+    cluster: ClusterConnection | undefined,
+): Promise<boolean> {
     // With one or two members, there is no quorum without this controller, so any restart interrupts etcd anyway.
-    if (clusterFacts.members.length <= 2) return true;
-    const { status } = await reprobe({ target, inputs }, deadline);
-    // If k0s does not respond, this controller is already down, and a restart costs nothing.
-    if (status.state !== "responding") return true;
-    const { members } = await readCluster(cluster, {}, deadline);
-    const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
-    return mayRestart(members, member).ok;
+    if (host.kind === "worker" || peers.length < 2) return true;
+    // If k0s does not respond, this controller is already down, and a restart costs nothing. Its etcd may still vote.
+    const isVoting = (host.progress.writeWatch?.failures.at(-1)?.kind ?? "etcd-down") !== "etcd-down";
+    if (!isVoting && (await reprobe(host)).status.state !== "responding") return true;
+    const facts = cluster && (await bestEffort(readCluster(cluster, {}, commandDeadline())));
+    if (facts !== undefined)
+        return peers.every((peer) => findMemberByAddress(facts.members, peer)?.health === "healthy");
+    // No API server can prove a member's health. Only a running etcd listens on this port.
+    const probes = peers.map((peer) => host.target.probePort(peer, PORTS.etcdPeer, Deadline.after(PROBE_TIMEOUT)));
+    return (await Promise.all(probes)).every((state) => state === "open");
 }

@@ -3,6 +3,7 @@ import { countVoters, describeMemberHealth } from "../../decide/plans/plan-commo
 import { majority } from "../../model/membership/majority";
 import type { Deadline, WaitOptions } from "../../basics/deadline";
 import { readCluster } from "../../cluster/cluster-view";
+import { checkWrites } from "../health/writes";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
 import { reprobe } from "../reprobe";
@@ -55,6 +56,8 @@ async function waitUntilResponding(
                 return { pendingReason: `k0s is not responding: ${status.reason}` };
             }
             if (operation.kind === "worker") return { done: true };
+            const pendingReason = await checkWrites(operation, { interval: 500 });
+            if (pendingReason !== undefined) return { pendingReason };
             const { members } = await readCluster(operation.cluster, {}, deadline);
             const member = findMemberByAddress(members, operation.peerAddress);
             return member?.health === "healthy" ? { done: true } : { pendingReason: "its etcd member is not healthy" };

@@ -5,9 +5,10 @@ import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
 import type { NodeInputs } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/options/secrets";
+import { checkWrites } from "../health/writes";
 import type { InstallContext } from "../operation";
 
-type DiagnosisTarget = Pick<InstallContext, "target" | "kind" | "nodeName" | "inputs">;
+type DiagnosisTarget = Pick<InstallContext, "target" | "kind" | "nodeName" | "inputs" | "progress" | "log">;
 
 /** Milliseconds between two diagnoses. A healthy node is usually up before the first. */
 const DIAGNOSIS_INTERVALS = { interval: 4000, maxInterval: 15_000 };
@@ -51,6 +52,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         cause?.advice === undefined ? advice?.() : `${cause.advice} ${retryAdvice}`;
     const poll = async (): Promise<PollResult<T>> => {
         await updateCause();
+        await checkWrites(operation, { output: cause ? formatEvidence(cause, inputs) : "" });
         const result = await wait.poll();
         if ("done" in result || cause?.isPermanent !== true) return result;
         throw new CommandError({

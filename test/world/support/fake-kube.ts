@@ -121,6 +121,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         lease: async (namespace) =>
             namespace === NODE_LEASE_NAMESPACE && objects.lease ? renewed(objects.lease) : objects.lease,
         leases: async () => [],
+        testWrite: async () => undefined,
         createLease: async () => undefined,
         replaceLease: async () => undefined,
         deleteLease: async () => true,

@@ -25,6 +25,7 @@ export interface EtcdProcess {
 /** The gRPC status codes that the simulated etcd returns. */
 export const GRPC = {
     unknown: 2,
+    invalidArgument: 3,
     notFound: 5,
     resourceExhausted: 8,
     failedPrecondition: 9,

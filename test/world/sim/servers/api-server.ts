@@ -102,6 +102,7 @@ export class ApiServers {
         const target = parseTarget(cluster, request.path);
         if (target === undefined)
             throw new StatusError(404, "NotFound", "the server could not find the requested resource");
+        if (request.query.has("dryRun")) return { status: 201, content: {} };
         if (request.method !== "GET") {
             const values = { body: JSON.stringify(request.body ?? null) };
             this.world().events.add("api-write", `${request.method} ${request.path}`, { host: host.name, values });

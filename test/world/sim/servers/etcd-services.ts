@@ -4,6 +4,7 @@ import type { ControllerDaemon } from "../k0s/controller";
 import { embeddedEtcdVersion } from "../k0s/releases";
 import { endpointOf } from "../model/address";
 import { type EtcdCluster, EtcdError, type EtcdMember, GRPC, peerUrl } from "../model/etcd";
+import { requireStorable } from "./request-settings";
 
 export type Message = Readonly<Record<string, unknown>>;
 export type MethodHandler = (receiver: Receiver, request: Message) => Promise<Message>;
@@ -90,8 +91,11 @@ const KV: Service = {
         const { compare, success } = request as unknown as Transaction;
         const { etcdValues, store } = receiver.cluster;
         const revisionOf = (key: Buffer) => etcdValues.get(key.toString())?.revision ?? 0;
+        for (const { request_put: put } of success) requireStorable(receiver.daemon, put.value.length);
+        // No key has the revision of the empty database, so this is not a write.
+        if (compare.some(({ mod_revision }) => Number(mod_revision) === 1))
+            return requireCommit(receiver).then(() => ({ succeeded: false, header: responseHeader(receiver) }));
         return commitWrite(receiver, `Txn ${compare.map(({ key }) => key.toString()).join(" ")}`, () => {
-            if (success.length > 0) receiver.etcd.requireSpace();
             const succeeded = compare.every(({ key, mod_revision }) => revisionOf(key) === Number(mod_revision));
             if (!succeeded) return { succeeded };
             for (const { request_put: put } of success) {

@@ -1,0 +1,108 @@
+/**
+ * Tests that a changed controller accepts writes. It uses only that controller's SSH connection, because the helper's
+ * API server may still have the old settings. The tests store nothing, so they need no lock.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { connectEtcd } from "../../adapters/etcd/client";
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
+import { connectKube } from "../../adapters/kube/client";
+import { KubeError } from "../../adapters/kube/errors";
+import { Deadline, waitFor } from "../../basics/deadline";
+import { ApiError, CommandError, MkeError } from "../../basics/errors";
+import { isOutOfSpace } from "../../basics/etcd-space";
+import { isHarmlessStop, isWriteOutage } from "../../decide/settings/write-outage";
+import type { WriteFailure } from "../../model/settings/restore-point";
+import type { HostContext } from "../operation";
+import { stage } from "../stage";
+
+type Controller = Pick<HostContext, "target" | "inputs" | "progress" | "log">;
+
+const STAGE = "checking writes";
+/** The following are milliseconds. */
+const TIMEOUT = 5000;
+const INTERVAL = 3000;
+const RELOAD_TIME = 2000;
+/** Nothing is known about a longer pause between two tests, as after a lost connection. */
+const MAX_GAP = 40_000;
+/** About the size of a large Node or Pod. */
+const PADDING = " ".repeat(32 * 1024);
+/** No key has this revision. etcd checks a transaction's size and its quota before the condition. */
+const NEVER = { content: "", revision: "1" };
+
+export async function tryWrite(controller: Controller, { disarms = false } = {}): Promise<WriteFailure | undefined> {
+    const { target, inputs, log } = controller;
+    const deadline = Deadline.after(3 * TIMEOUT);
+    let server: "etcd" | "api" = "etcd";
+    try {
+        const etcd = await connectEtcd(target, inputs.dataDir, deadline, { timeout: TIMEOUT });
+        try {
+            await etcd.compareAndSwap("write-test", PADDING, NEVER);
+        } catch (error) {
+            if (!disarms || !isOutOfSpace(String(error))) throw error;
+            await etcd.clearSpaceAlarms();
+            await etcd.compareAndSwap("write-test", PADDING, NEVER);
+            log.line("disarmed the NOSPACE alarm that the change had raised", "quiet");
+        } finally {
+            etcd.close();
+        }
+        server = "api";
+        const kube = await connectKube(target, inputs.dataDir, deadline, { timeout: TIMEOUT });
+        await kube.testWrite().finally(() => kube.close());
+        return undefined;
+    } catch (error) {
+        if (!(error instanceof MkeError)) throw error;
+        const rejects = error instanceof KubeError || (error instanceof ApiError && !error.retryable);
+        return { kind: `${server}-${rejects ? "rejects" : "down"}`, reason: error.details.what, at: performance.now() };
+    }
+}
+
+/**
+ * For the polls that follow a change. Returns why writes fail at the moment, and throws once that is an outage.
+ * `output` is evidence for that error.
+ */
+export async function checkWrites(
+    controller: Controller,
+    { interval = INTERVAL, output = "" } = {},
+): Promise<string | undefined> {
+    const { writeWatch: watch } = controller.progress;
+    if (watch === undefined) return undefined;
+    const pause = performance.now() - (watch.failures.at(-1)?.at ?? watch.succeededAt ?? -Infinity);
+    if (pause >= interval) {
+        const failure = await tryWrite(controller, { disarms: watch.isRestored && !watch.point.hadSpaceAlarm });
+        watch.failures = failure === undefined ? [] : [...(pause > MAX_GAP ? [] : watch.failures), failure];
+        if (failure === undefined) watch.succeededAt = performance.now();
+        if (failure === undefined || failure.kind.endsWith("rejects")) watch.hasServed = true;
+        watch.isOutage = isWriteOutage(watch);
+    }
+    const last = watch.failures.at(-1);
+    if (last === undefined) return undefined;
+    const what = `the controller no longer accepts writes: ${redactComponentMessage(last.reason, controller.inputs)}`;
+    if (watch.isOutage !== true) return "it does not accept writes yet";
+    throw new CommandError({ stage: STAGE, host: controller.target.address, what, output, topic: "k0s-settings" });
+}
+
+/** The API server reloads some files while it runs, such as that of `authorization-config`. */
+export async function requireWritesAfterReload(controller: Controller): Promise<void> {
+    if (controller.progress.writeWatch !== undefined) await sleep(RELOAD_TIME).then(() => requireWrites(controller));
+}
+
+/** Waits for a verdict, and throws in an outage. An etcd that is down without causing one is left to the other checks. */
+export const requireWrites = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.api,
+    (controller: Controller, deadline: Deadline) =>
+        waitFor<undefined>({
+            stage: STAGE,
+            host: controller.target.address,
+            deadline,
+            interval: 1000,
+            isUninterruptible: true,
+            poll: async () => {
+                const pendingReason = await checkWrites(controller, { interval: 0 });
+                const { writeWatch: watch } = controller.progress;
+                const isLeft = watch !== undefined && isHarmlessStop(watch);
+                return pendingReason === undefined || isLeft ? { done: undefined } : { pendingReason };
+            },
+        }),
+    { runsAfterEngineExit: true },
+);

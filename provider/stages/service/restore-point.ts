@@ -1,0 +1,133 @@
+/** Saves, applies and discards a controller's `RestorePoint`. Nothing here needs the Kubernetes API to accept writes. */
+import { readRunningConfig } from "../../adapters/kube/local-api-server";
+import type { Deadline } from "../../basics/deadline";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { encryptionFileOf } from "../../decide/declared/config";
+import { isSpaceAlarm } from "../../decide/etcd/plan-defrag";
+import { findDriftedFiles } from "../../decide/host/file-drift";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { hashOfChangedInputs, withOrigins } from "../../decide/settings/write-outage";
+import { findMemberByAddress } from "../../model/addresses";
+import { RECONFIGURE } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { isImageBundle } from "../../model/machine/image-bundles";
+import { parseJsonObject } from "../../model/raw-object";
+import { RESTORE_POINT_PATH, type RestorePoint, type SavedFile } from "../../model/settings/restore-point";
+import { isContainerdDropIn } from "../../model/versions/upgrade";
+import { tryWrite } from "../health/writes";
+import { isHealthWaived } from "../node/node-host";
+import type { HostContext, HostOperation, InstallContext } from "../operation";
+import { currentMarker, recordedFiles, recordManagedFiles, updateMarker, writeHostMarker } from "../record-operation";
+import { commandDeadline } from "../timing";
+import type { ReconfigurePlan } from "./plan-reconfigure";
+
+/** For all files together. The restore point must stay below the limit of `readFile`. */
+const MAX_SAVED_BYTES = 2 ** 20;
+
+/** Call before writing `files`, and with the `plan` before writing settings that need a restart. Starts the watch on writes. */
+export async function saveRestorePoint(
+    operation: HostOperation,
+    previous: NodeInputs,
+    plan?: ReconfigurePlan,
+): Promise<void> {
+    const { kind, inputs, clusterFacts, progress, target } = operation;
+    if (kind === "worker" || isHealthWaived(operation)) return;
+    const files = plan === undefined ? await readChangingFiles(operation, commandDeadline()) : [];
+    if (plan === undefined && files.length === 0) return;
+    // The change is not to blame for what the controller rejects already.
+    if (progress.writeWatch === undefined && (await tryWrite(operation))?.kind.endsWith("rejects")) return;
+    // After an interrupted run, the host's files are not the ones that worked.
+    const earlier = await readRestorePoint(operation);
+    const names = [...(plan?.changes ?? []).map(({ name }) => name), ...files.map(({ path }) => path)];
+    const changes = withOrigins(plan?.environment ? [...names, "environment"] : names, previous, inputs);
+    const settings = plan && [...(earlier?.settings ?? []), ...(plan.encryptedRollbackFiles ?? plan.rollbackFiles)];
+    const { applied, flags, environment } = currentMarker(operation);
+    const point: RestorePoint = {
+        host: inputs.host,
+        changes: lastOfEach("name", [...changes, ...(earlier?.changes ?? [])]),
+        inputsHash: hashOfChangedInputs(inputs),
+        ...omitUndefined({ settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
+        files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
+        marker: omitUndefined({ applied, flags, environment }),
+        peers: listEtcdPeers(operation),
+        hadSpaceAlarm: clusterFacts.alarms.some(isSpaceAlarm),
+        databaseBytes: clusterFacts.etcdSpace?.size ?? 0,
+    };
+    await target.writeFile(RESTORE_POINT_PATH, JSON.stringify(point), 0o600, commandDeadline());
+    // The record that precedes the change writes the marker.
+    progress.marker.hasRestorePoint = true;
+    progress.writeWatch = { point, isRestored: false, failures: [] };
+}
+
+function lastOfEach<T>(key: keyof T, items: readonly T[]): T[] {
+    return [...new Map(items.map((item) => [item[key], item])).values()];
+}
+
+export function listEtcdPeers({ clusterFacts: { members }, peerAddress }: HostOperation): string[] {
+    const own = findMemberByAddress(members, peerAddress);
+    return members.filter((member) => member !== own).map(({ peerHosts: [address = ""] }) => address);
+}
+
+/** Omits encryption keys and manifests, whose old content could lose data, and the files of the container runtime. */
+async function readChangingFiles(operation: HostOperation, deadline: Deadline): Promise<SavedFile[]> {
+    const { target, hostFacts, inputs } = operation;
+    const paths = findDriftedFiles(ownershipMarkerOf(hostFacts), hostFacts.files, inputs.files).filter(
+        (path) =>
+            !isImageBundle(path, inputs) &&
+            !isContainerdDropIn(path) &&
+            !path.startsWith(`${inputs.dataDir}/manifests/`),
+    );
+    if (paths.length === 0 || hostFacts.status.state !== "responding") return [];
+    const keyFiles = [inputs.k0sConfig, await readRunningConfig(target, deadline)].map(encryptionFileOf);
+    const saved: SavedFile[] = [];
+    let room = MAX_SAVED_BYTES;
+    for (const { path, mode, user, group, sizeAndMtime } of await target.assets.statFiles(paths, deadline)) {
+        if (sizeAndMtime === undefined || parseInt(sizeAndMtime) > room || keyFiles.includes(path)) continue;
+        room -= parseInt(sizeAndMtime);
+        const base64 = (await target.readFile(path, deadline))?.toString("base64") ?? "";
+        saved.push({ path, base64, mode, user, group, markerEntry: recordedFiles(operation)[path] ?? "" });
+    }
+    return saved;
+}
+
+/** An older release drops the marker's entry, and so invalidates the file. */
+export async function readRestorePoint(host: HostContext): Promise<RestorePoint | undefined> {
+    if (currentMarker(host).hasRestorePoint !== true) return undefined;
+    const point = parseJsonObject((await host.target.readFile(RESTORE_POINT_PATH, commandDeadline()))?.toString());
+    return [point["files"], point["changes"], point["peers"]].every(Array.isArray)
+        ? (point as unknown as RestorePoint)
+        : undefined;
+}
+
+/** Restores the `files` and the marker's entries. From now on, the watch on writes disarms the change's alarm. */
+export async function restoreSavedFiles(host: InstallContext, deadline: Deadline): Promise<void> {
+    const { target, progress } = host;
+    if (progress.writeWatch === undefined) return;
+    const { point } = progress.writeWatch;
+    const { applied, flags, environment } = point.marker;
+    Object.assign(progress.marker, { applied, flags, environment });
+    const record = currentMarker(host).operation;
+    // If this run is killed before the restart, the next one must not take the restored files for loaded.
+    if (point.settings && record?.kind === RECONFIGURE) progress.marker.operation = { ...record, restart: true };
+    const entries = Object.fromEntries(point.files.map(({ path, markerEntry }) => [path, markerEntry]));
+    await recordManagedFiles(host, { ...recordedFiles(host), ...entries }, { files: Object.keys(entries) }, deadline);
+    for (const file of point.files) {
+        await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
+        await target.assets.setOwnerAndMode([file], deadline);
+    }
+    progress.writeWatch = { point, isRestored: true, failures: [] };
+}
+
+/** Records that k0s runs with the old settings, so that a revert of the program does not restart it. */
+export async function recordRollback(host: InstallContext): Promise<void> {
+    const record = currentMarker(host).operation;
+    if (record?.kind === RECONFIGURE || record?.kind === "add")
+        await writeHostMarker(host, { ...record, restart: false, isRolledBack: true }, commandDeadline());
+}
+
+export async function discardRestorePoint(host: InstallContext): Promise<void> {
+    host.progress.writeWatch = undefined;
+    if (currentMarker(host).hasRestorePoint !== true) return;
+    await host.target.removeFiles([RESTORE_POINT_PATH], commandDeadline());
+    await updateMarker(host, { hasRestorePoint: undefined }, commandDeadline());
+}
