@@ -12,7 +12,6 @@ import { shortList } from "../basics/text";
 import { settleEffects } from "../effects";
 import { withRollbackLock } from "../lock/rollback-lock";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
-import { SERVICE_RANGE_ARGUMENT } from "../model/settings/table";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
@@ -272,7 +271,10 @@ async function revertController(
     const plan = await compareSettings(operation, harmful);
     if (plan === undefined) return () => Promise.resolve();
     // A Service range needs no permission to be widened, so it needs none to return.
-    const refusal = refuseFixedSettings(plan.changes, [...operation.permittedSettings, SERVICE_RANGE_ARGUMENT]);
+    const refusal = refuseFixedSettings(
+        plan.changes.filter(({ mayWiden }) => mayWiden !== true),
+        operation.permittedSettings,
+    );
     if (refusal !== undefined) throw new RefusedError(refusal);
     const record: OperationRecord = {
         ...buildOperationRecord(operation, RECONFIGURE),

@@ -10,6 +10,7 @@ import { reprobe } from "../reprobe";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
+import { requireStillStartable } from "./require-startable";
 import { loggedStage, stage } from "../stage";
 import { hostRefusal } from "../refusal";
 
@@ -70,6 +71,7 @@ export const restartToRegisterNode = loggedStage(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, deadline: Deadline) => {
+        await requireStillStartable(operation);
         if (operation.kind === "controller") await requireQuorumDuringRestart(operation, deadline);
         await restartK0s(operation, deadline);
     },

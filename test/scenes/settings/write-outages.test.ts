@@ -206,7 +206,7 @@ describeScenes("a change after which a controller rejects writes", __filename, [
                 scene.sim.cluster.store.update(RESOURCES.leases, "pulumi-mke-control-plane", take, "kube-system");
             });
             const error = await scene.tryUp({ per: { c1: EDITS["max-request-bytes"].plane } });
-            assert.match(error, /could not be restored: .*is held by other now/);
+            assert.match(error, /could not be restored: holding the lock: its Lease/);
             assert.equal(restartsOf(scene).length, 1);
         },
     },

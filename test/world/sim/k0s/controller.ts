@@ -1,5 +1,5 @@
 /** A simulated `k0s controller` process: bootstrap, join, restart and leave. */
-import { etcdQuotaOf } from "../../../../provider/adapters/k0s/etcd-quota";
+import { etcdQuotaOf } from "../../../../provider/model/settings/etcd-quota";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
 import { canonicalAddress, PORTS } from "../model/address";
 import { EtcdError, type EtcdMember, type EtcdProcess, GRPC } from "../model/etcd";
