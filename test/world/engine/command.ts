@@ -1,5 +1,7 @@
 /** One preview, update or refresh. Each command has a new provider process, which remembers nothing of earlier commands. */
 import { Queue } from "../../../provider/basics/queue";
+import type { RawObject } from "../../../provider/model/raw-object";
+import type { Announcements } from "./announcements";
 import { ProviderProcess } from "./provider-process";
 import type { Patch } from "./simulated-process";
 
@@ -56,10 +58,13 @@ export class Command {
     readonly outcomes: Outcome[] = [];
     /** The resources that a refresh shows as updated or deleted. */
     readonly drifted: string[] = [];
+    /** The outputs that a successful step has returned, or that `diff` has left in the state, by resource name. */
+    readonly seenOutputs: [name: string, outs: RawObject][] = [];
     /** Resolves when the command is killed. */
     readonly killed: Promise<void>;
     isKilled = false;
     isCancelled = false;
+    openSteps = 0;
     private readonly stepQueue: Queue | undefined;
     private resolveKilled: () => void = () => undefined;
     private latestPlanning: Promise<unknown> = Promise.resolve();
@@ -67,15 +72,22 @@ export class Command {
     constructor(
         patches: readonly Patch[],
         readonly options: UpOptions,
+        readonly announcements: Announcements,
     ) {
-        this.process = new ProviderProcess(patches, options.env, options.onOutput, options.release);
+        const onOutput = (text: string): void => {
+            announcements.addLine(text.trimEnd());
+            if (options.onOutput === undefined) process.stdout.write(text);
+            else options.onOutput(text);
+        };
+        this.process = new ProviderProcess(patches, options.env, onOutput, options.release);
         this.stepQueue = options.parallel === undefined ? undefined : new Queue(options.parallel);
         this.killed = new Promise((resolve) => (this.resolveKilled = resolve));
     }
 
     /** Runs a create, read, update or delete within the limit of `parallel`. */
     runStep<T>(action: () => Promise<T>): Promise<T> {
-        return this.stepQueue?.run(action) ?? action();
+        this.openSteps += 1;
+        return (this.stepQueue?.run(action) ?? action()).finally(() => (this.openSteps -= 1));
     }
 
     kill(): void {

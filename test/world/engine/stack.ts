@@ -4,6 +4,8 @@ import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../prov
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
+import { Announcements } from "./announcements";
+import { auditOf } from "./audit";
 import { CallOrder } from "./call-order";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Patch } from "./simulated-process";
@@ -75,6 +77,7 @@ export class Stack {
         return this.run(async (command) => {
             command.showArguments(program.size === 0 ? "destroy" : "up");
             if (options.refresh) await this.refreshEach(command);
+            this.announceSteps(command, program);
             const snapshot = this.resources();
             await this.planEach(command, program, (name, plan) => this.apply(command, name, plan));
             // The hidden input `intent` carries the manifest, the list of all nodes that the program declares. If nodes
@@ -154,18 +157,35 @@ export class Stack {
     /** Kills the engine and freezes the provider. Returns a function that resumes the orphaned provider. */
     kill(): () => void {
         const resume = this.suspend();
-        this.command?.kill();
-        return resume;
+        const { command } = this;
+        command?.kill();
+        return () => {
+            if (command !== undefined) auditOf(this.bastion.world).addOrphan(command);
+            resume();
+        };
     }
 
     private async run(action: (command: Command) => Promise<void>, options: UpOptions = {}) {
-        const command = new Command(this.patches, options);
+        const { world } = this.bastion;
+        const command = new Command(this.patches, options, new Announcements(world));
         this.command = command;
         this.isUpToDate = false;
         command.process.serveStackExport(() => (options.failsExport ? undefined : this.export()));
-        await Promise.race([action(command), command.killed]);
+        auditOf(world).begin(command);
+        await Promise.race([action(command), command.killed]).finally(() => auditOf(world).end(command));
         if (options.expectNoChanges) command.failIfChanged();
         return command.outcomes;
+    }
+
+    /** Pulumi deletes last, but its plan shows the deletes and replacements before the first step. */
+    private announceSteps(command: Command, program: Program): void {
+        const { announcements } = command;
+        for (const [name, stored] of this.resources()) {
+            const { host } = stored.outs;
+            const declared = command.isTargeted(name) ? program.get(name)?.["host"] : host;
+            if (!this.replaced.has(stored)) announcements.addStored(name, host, declared);
+            else if (command.isTargeted(name)) announcements.addDelete(host);
+        }
     }
 
     /** Each `read` is followed by a `diff` with the stored inputs and no `check`. Only that `diff` makes it a change. */
@@ -280,6 +300,7 @@ export class Stack {
             if (command.options.replaces?.includes(node) === true) return { goal: await check({}), action: "create" };
             method = "diff";
             const { changes, replaces, deleteBeforeReplace } = await provider.diff(stored.id, stored.outs, goal.inputs);
+            if (!changes && !stored.isUnfinished) command.seenOutputs.push([node, stored.outs]);
             if (replaces.length === 0 && stored.isPendingReplacement !== true)
                 return { goal, action: changes || stored.isUnfinished ? "update" : "none" };
             // The engine checks a replacement again, without the old inputs.
@@ -354,6 +375,8 @@ export class Stack {
         try {
             after = await command.runStep(() => {
                 if (method === "create") this.pendingCreates.add(step);
+                if (method === "create") command.announcements.addCreate(goal?.inputs["host"]);
+                if (method === "delete") command.announcements.addDelete(before?.outs["host"]);
                 return action();
             });
         } catch (thrown) {
@@ -366,6 +389,7 @@ export class Stack {
         if (command.isKilled) return new Promise<boolean>(() => undefined);
         this.pendingCreates.delete(step);
         if (after !== before) this.store(step, after);
+        if (error === undefined && after !== undefined) command.seenOutputs.push([node, after.outs]);
         const isStoredOnly = method === "update" && this.state.get(node)?.outs["status"] === "unreachable";
         command.outcomes.push({ node, method, error, isStoredOnly });
         if (error !== undefined) command.options.onFailure?.();

@@ -1,6 +1,7 @@
 /** The driver of every soak mode. A trial is one simulated cluster and the commands and faults that one seed selects. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../provider/basics/errors";
+import { auditOf } from "../engine/audit";
 import { atNth, isStep, type Listener, type Matcher, subscribe } from "../engine/events";
 import { withSimulation } from "../engine/setup";
 import type { Outcome, Stack, UpOptions } from "../engine/stack";
@@ -95,6 +96,7 @@ export class Trial {
         readonly options: TrialOptions,
     ) {
         this.checker = new Checker(sim);
+        auditOf(sim.world).report = (violations) => this.checker.report(...violations);
         subscribe(sim, (event) => this.checker.notify((invariant) => invariant.onEvent?.(event)));
     }
 

@@ -1,0 +1,75 @@
+/** What a user may expect of one command, from the lines that it has printed so far and from the engine's steps. */
+import type { SimHost } from "../sim";
+import type { SimWorld } from "../sim/model/world";
+import type { Disruption, DisruptionKind } from "./disruptions";
+import { isScript } from "./events";
+
+/** A removal does all of this, and so does a join that is rolled back. */
+const REMOVAL: readonly DisruptionKind[] = ["drain", "restart", "erasure"];
+
+const VOCABULARY: readonly (readonly [RegExp, readonly DisruptionKind[]])[] = [
+    [/k0s restarts|may restart k0s|(?<!not )\b(restarted|upgraded)\b/, ["restart"]],
+    [/(?<!not )\bdrained\b/, ["drain"]],
+    [/REBOOTED/, ["restart", "reboot"]],
+    [/ERASED|the interrupted join is resumed/, REMOVAL],
+];
+
+export function announcedBy(effect: string): DisruptionKind[] {
+    if (/k0s keeps running|only stored/.test(effect)) return [];
+    return VOCABULARY.flatMap(([words, kinds]) => (words.test(effect) ? kinds : []));
+}
+
+export class Announcements {
+    readonly lines: string[] = [];
+    private readonly announced = new Map<SimHost, readonly DisruptionKind[]>();
+    private readonly machines = new Map<string, SimHost | undefined>();
+
+    constructor(private readonly world: SimWorld) {}
+
+    /** `declared` is the resource's `host` in the program. Pulumi deletes the node unless that is the same machine. */
+    addStored(name: string, stored: unknown, declared: unknown): void {
+        const [before, after] = [this.resolve(stored), this.resolve(declared)];
+        this.machines.set(name, before ?? after);
+        if (before !== after) this.add(before, REMOVAL);
+    }
+
+    addDelete(address: unknown): void {
+        this.add(this.resolve(address), REMOVAL);
+    }
+
+    /** The adoption of a running node that the provider did not install announces nothing. */
+    addCreate(address: unknown): void {
+        const host = this.resolve(address);
+        const installations = this.world.events.all.filter(isScript("install-service"));
+        if (host?.units.daemon === undefined || installations.some((event) => event.host === host.name))
+            this.add(host, REMOVAL);
+    }
+
+    /** Lines of progress announce nothing. A node without a resource has no `diff`, so a line must begin with its name. */
+    addLine(line: string): void {
+        this.lines.push(line);
+        const [, resource = "", effect = ""] = /^(\S+): .*\. Effect: (.*)/s.exec(line) ?? [];
+        if (effect !== "") return this.add(this.machines.get(resource), announcedBy(effect));
+        const subjects = /^(\S+): (?:warning: )?([\w.-]*).*ERASED/.exec(line)?.slice(1) ?? [];
+        for (const name of subjects) if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
+    }
+
+    covers({ host, kind }: Disruption): boolean {
+        return this.announced.get(host)?.includes(kind) === true;
+    }
+
+    /** The lines in which `diff` has described the host's node. */
+    effectsOn(host: SimHost): string[] {
+        return this.lines.filter(
+            (line) => line.includes("Effect: ") && this.machines.get(line.replace(/: .*/s, "")) === host,
+        );
+    }
+
+    private add(host: SimHost | undefined, kinds: readonly DisruptionKind[]): void {
+        if (host !== undefined) this.announced.set(host, [...(this.announced.get(host) ?? []), ...kinds]);
+    }
+
+    private resolve(address: unknown): SimHost | undefined {
+        return typeof address === "string" ? this.world.network.resolve(address) : undefined;
+    }
+}

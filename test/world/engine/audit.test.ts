@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { describeScenes, type SceneCase } from "./describe-scenes";
+import { resetK0s } from "./manual-changes";
+import type { Scene } from "./scene";
+import { registerProgram, type SharedInputs } from "./scene-program";
+import type { Patch } from "./simulated-process";
+import { Stack } from "./stack";
+
+const START = { cp: "c1", pools: { pool: "w1 w2" }, plain: true };
+const SILENT_DIFF: Patch = { file: "preview/review", from: /Effect: /g, to: "Effect: k0s keeps running. " };
+
+/** Plays an edit of w1 with a provider whose `diff` denies every disruption. */
+function denied(kinds: string, w1: SharedInputs, arrange?: (scene: Scene) => Promise<unknown>): SceneCase {
+    return {
+        title: `fails an up after an unannounced ${kinds}`,
+        start: START,
+        async play(scene) {
+            await arrange?.(scene);
+            const stack = new Stack(scene.stack.name, scene.stack.bastion, [SILENT_DIFF]);
+            for (const [name, stored] of scene.stack.state) stack.state.set(name, stored);
+            const { program } = await registerProgram(scene.sim, stack, { ...START, per: { w1 } });
+            scene.stack.isUpToDate = false;
+            const expected = kinds.split(" and ").map((kind) => `unannounced ${kind} of w1`);
+            await assert.rejects(stack.up(program), new RegExp(expected.join(".*"), "s"));
+        },
+    };
+}
+
+describeScenes("the audit of every simulated command", __filename, [
+    denied("restart", { environment: { GOGC: "50" } }),
+    denied("drain and reboot", { maintenance: { id: "1", reboot: "always" } }),
+    denied("erasure", {}, async (scene) => {
+        const host = scene.sim.getHost("w1");
+        host.stopService();
+        resetK0s(host);
+        await scene.wait();
+        await scene.refresh();
+    }),
+]);

@@ -1,0 +1,76 @@
+/** The invariant of every simulated command: each disruption was announced first, and each stored drift was printed. */
+import assert from "node:assert/strict";
+import { isClusterDrift } from "../../../provider/model/cluster-drift";
+import { parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift";
+import type { SimEvent } from "../sim";
+import type { SimWorld } from "../sim/model/world";
+import type { Command } from "./command";
+import { disruptionOf } from "./disruptions";
+
+const audits = new WeakMap<SimWorld, Audit>();
+
+/** The stacks of a simulation share one audit, because a host cannot tell whose request it receives. */
+export function auditOf(world: SimWorld): Audit {
+    const audit = audits.get(world) ?? new Audit(world);
+    audits.set(world, audit);
+    return audit;
+}
+
+class Audit {
+    /** Receives the violations at the end of a command. */
+    report = (violations: readonly string[]): void => assert.fail(violations.join("\n"));
+    private readonly running = new Set<Command>();
+    /** Killed commands whose provider has been resumed. */
+    private readonly orphans = new Set<Command>();
+    private readonly violations = new Set<string>();
+
+    constructor(private readonly world: SimWorld) {
+        world.events.auditor = (event) => this.requireAnnouncement(event);
+    }
+
+    begin(command: Command): void {
+        this.running.add(command);
+    }
+
+    addOrphan(command: Command): void {
+        this.orphans.add(command);
+    }
+
+    end(command: Command): void {
+        this.running.delete(command);
+        const violations = [...this.violations, ...(isOtherRelease(command) ? [] : unprintedDrift(command))];
+        this.violations.clear();
+        if (violations.length > 0) this.report(violations);
+    }
+
+    private requireAnnouncement(event: SimEvent): void {
+        const disruption = disruptionOf(event, this.world);
+        if (disruption === undefined) return;
+        const commands = [...this.running, ...[...this.orphans].filter(({ openSteps }) => openSteps > 0)];
+        // Without a Pulumi command, the request is from the `restore` command or from a test.
+        if (commands.length === 0 || commands.some(isOtherRelease)) return;
+        if (commands.some(({ announcements }) => announcements.covers(disruption))) return;
+        const { kind, host } = disruption;
+        const effects = commands.flatMap(({ announcements }) => announcements.effectsOn(host));
+        this.violations.add(`unannounced ${kind} of ${host.name}, after ${effects.join(" | ") || "no Effect line"}`);
+    }
+}
+
+function isOtherRelease({ options }: Command): boolean {
+    return options.release !== undefined;
+}
+
+/** A fault of the cluster may be printed for any resource. Drift that `up` does not repair must be a warning. */
+function unprintedDrift({ seenOutputs, announcements: { lines } }: Command): string[] {
+    const warnings = lines.filter((line) => line.includes("warning: "));
+    return seenOutputs.flatMap(([name, outs]) => {
+        const isMissingFrom = (printed: readonly string[], message: string): boolean =>
+            !printed.some(
+                (line) => line.includes(message) && (line.startsWith(`${name}: `) || isClusterDrift(message)),
+            );
+        return [
+            ...parseStoredDrift(outs).flatMap(({ message }) => (isMissingFrom(lines, message) ? message : [])),
+            ...parseReportedDrift(outs).filter((message) => isMissingFrom(warnings, message)),
+        ].map((message) => `unprinted drift of ${name}: ${message}`);
+    });
+}
