@@ -24,6 +24,8 @@ export interface Focus {
     readonly protection?: Protection;
     /** Selects cells by title, and runs `--mode days` instead of `--mode faults`. */
     readonly days?: string;
+    /** Selects the manual changes of `--mode days` from the table of drift. Default: none. */
+    readonly drift?: RegExp;
     /** Uses `defaults: "v1"`, kills runs and never refreshes. */
     readonly testsRecovery?: true;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
@@ -425,5 +427,16 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         ],
         focus: { days: "^none add" },
         seed: 250,
+    },
+    {
+        title: "an update restarts k0s although its diff has denied that",
+        patches: [stub("model/rollout/impact", "permits", "return true;")],
+        focus: { days: "^none add", drift: /^`environment`/ },
+        seed: 5,
+    },
+    {
+        title: "drift is stored but not printed",
+        patches: [stub("run/print-drift", "printDrift", "return;")],
+        focus: { days: "^none refresh", drift: /^The binary has another version/ },
     },
 ];

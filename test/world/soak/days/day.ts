@@ -14,6 +14,7 @@ import { PreviewAgreement } from "../invariants/preview";
 import type { Reaction } from "../invariants/recovery";
 import { type Setup, withSetup } from "../setup";
 import { type ChangeKind, UserIntent } from "../workloads/intent";
+import type { ManualChange } from "./drift";
 
 export const WORKERS = numbered("w", 3);
 
@@ -50,6 +51,7 @@ export class Day {
         trial: Trial,
         readonly variation: Variation,
         kind: ChangeKind,
+        readonly manualChange?: ManualChange,
     ) {
         const { controllers, workers } = variation;
         this.start = withSetup(
@@ -105,13 +107,21 @@ export class Day {
 /** Declares each node as a resource of its own. Unlike with `plain`, the workers depend on the controllers. */
 export function withoutComponents(program: SceneProgram): SceneProgram {
     const declare: SceneProgram["declare"] = (shared, hosts) => {
-        const cluster = { controllers: Object.values(hosts("cp")), connection: shared.connection ?? {} };
+        const inputsOf = (entry: string | { host: string }) => (typeof entry === "string" ? { host: entry } : entry);
+        const addresses = Object.values(hosts("cp")).map((entry) => inputsOf(entry).host);
+        const cluster = { controllers: addresses, connection: shared.connection ?? {} };
         const args = { defaults: "v1", ...shared, cluster } as const;
         const controllers = Object.entries(hosts("cp")).map(
-            ([key, host]) => new MkeControllerNode(`cp-${key}`, { ...args, ...program.plane, cluster, host }),
+            ([key, host]) =>
+                new MkeControllerNode(`cp-${key}`, { ...args, ...program.plane, cluster, ...inputsOf(host) }),
         );
         const workers = Object.entries(hosts("pool")).map(
-            ([key, host]) => new MkeWorkerNode(`pool-${key}`, { ...args, host }, { dependsOn: controllers }),
+            ([key, host]) =>
+                new MkeWorkerNode(
+                    `pool-${key}`,
+                    { ...args, ...program.args?.["pool"], cluster, ...inputsOf(host) },
+                    { dependsOn: controllers },
+                ),
         );
         return [...controllers, ...workers];
     };

@@ -4,6 +4,7 @@ import { leftovers } from "../../engine/leftovers";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import { invariantViolations } from "../../sim/invariants";
 import { Day, withoutComponents } from "../days/day";
+import { drawManualChange, makeManualChange, withDeclaredValues, withLabel } from "../days/drift";
 import { type Cell, cellAfterKill, cellOf, variationOf } from "../days/grid";
 import { type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
 import { claimDeletions } from "../invariants/claim-deletions";
@@ -13,6 +14,8 @@ import { Membership } from "../invariants/membership";
 import { leakedLocks } from "../invariants/outcomes";
 import type { Reaction } from "../invariants/recovery";
 import { volumeContents } from "../invariants/volume-contents";
+
+const RECOVERY_SECONDS = 90;
 
 export const daysMode: Mode = async (options) => {
     const cell = cellOf(options.seed, options.only);
@@ -25,11 +28,16 @@ export const daysMode: Mode = async (options) => {
 async function scenario(trial: Trial, cell: Cell): Promise<void> {
     const { sim, checker, random, options } = trial;
     const { condition, change } = cell;
-    const day = new Day(trial, variationOf(options.seed, random), change.removal ?? "reboot");
+    const manual = drawManualChange(options);
+    const day = new Day(trial, variationOf(options.seed, random), change.removal ?? "reboot", manual);
     const { scene, intent, losses, agreement, variation } = day;
     trial.note(`${cell.title} ${JSON.stringify(variation)}`);
-    await scene.up(programOf(day, cell, {}), SCANNED_OUTPUT);
+    await scene.up(inFormOf(cell, day.start), SCANNED_OUTPUT);
+    // An adoption applies no settings.
+    if (manual?.row.inputs) await scene.up(inFormOf(cell, withDeclaredValues(day.start, manual)), SCANNED_OUTPUT);
     condition.arrange?.(day);
+    if (manual) trial.recordTestedCase(manual.row.change, ` ${JSON.stringify({ ...manual, row: undefined })}`);
+    const undo = manual && (await makeManualChange(manual, scene));
     await trial.wait(variation.ageSeconds);
 
     intent.program = programOf(day, cell, change.edit(day));
@@ -46,6 +54,7 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
     for (const app of budgeted) app.minServing = Infinity;
     const strandsWorker = day.start.balancer === "none" && cell.isRefusedWithoutBalancer;
     const expected = strandsWorker ? { ...cell, mayPass: false, mayBeRefused: true } : cell;
+    if (undo) await clearTheWay(trial, day, undo);
     // A change that may be refused may also be refused after a kill.
     await runChange(trial, day, expected, expected.mayBeRefused ? undefined : variation.afterKill);
 
@@ -54,8 +63,28 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
     checker.report(...(checker.faults.kills === 0 ? leakedLocks(sim) : []), ...invariantViolations(sim.world));
 }
 
-function programOf({ start }: Day, { condition }: Cell, changes: Partial<SceneProgram>): SceneProgram {
+/** A preview may refuse any change because of drift. The cell's expectation then holds once the drift is repaired. */
+async function clearTheWay(trial: Trial, { scene, intent, manualChange }: Day, undo: () => unknown): Promise<void> {
+    const refresh = async (): Promise<void> => {
+        const run = () => scene.refresh(SCANNED_OUTPUT).then(() => scene.outcomes);
+        trial.checker.requireSuccess(await trial.runCommand("refresh", run));
+    };
+    if (manualChange?.isRefreshed === true) await refresh();
+    const refusal = await scene.preview(intent.program, SCANNED_OUTPUT);
+    if (refusal === "") return;
+    trial.recordTestedCase("a preview refuses after a manual change", `\n${refusal}`);
+    trial.checker.report(...scene.outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
+    await undo();
+    await trial.wait(RECOVERY_SECONDS);
+    await refresh();
+}
+
+function programOf({ start, manualChange: manual }: Day, cell: Cell, changes: Partial<SceneProgram>): SceneProgram {
     const program = { ...start, ...changes };
+    return inFormOf(cell, manual ? withLabel(withDeclaredValues(program, manual), manual) : program);
+}
+
+function inFormOf({ condition }: Cell, program: SceneProgram): SceneProgram {
     return condition.hasNoComponents ? withoutComponents(program) : program;
 }
 
