@@ -153,8 +153,11 @@ function maintenanceEffect(old: NodeOutputs, news: RawObject): Announcement | un
         REBOOT_EFFECTS[String(reboot)] ?? "may be REBOOTED",
     ];
     const mayUpgrade = !isDeepStrictEqual(commands, []) && objectOrEmpty(news["k0s"])["version"] === undefined;
-    const note = mayUpgrade ? "; the commands may upgrade a packaged k0s" : "";
-    const text = `maintenance, unless the host has completed this ID: ${steps.join(", ")}${note}`;
+    const text = [
+        `maintenance, unless the host has completed this ID: ${steps.join(", ")}`,
+        ...(reboot === "always" ? [] : ["may restart k0s to repair drift"]),
+        ...(mayUpgrade ? ["the commands may upgrade a packaged k0s"] : []),
+    ].join("; ");
     return { text, impact: reboot === "never" ? "drain" : "reboot" };
 }
 
