@@ -41,19 +41,16 @@ export function withdrawnControllers(cluster: ClusterFacts): RecordedNode[] {
  * The other controllers that this run deletes. Pulumi deletes a control plane's first node only after the others, so
  * the program is consulted too, unless a controller was skipped, as under `--target`.
  */
-export function selectFellowDepartures(
-    { node, declaredNodes, deletedNodes, isDeletedFirst }: NodeDeleteContext,
-    cluster: ClusterFacts,
-): RecordedNode[] {
+export function selectFellowDepartures(context: NodeDeleteContext, cluster: ClusterFacts): RecordedNode[] {
+    const { node, declaredNodes, deletedNodes, isDeletedFirst } = context;
     if (isDeletedFirst) return [];
     const others = recordedControllers(cluster, []).filter(
         (other) => other.memberId !== node.memberId && findActiveEtcdMember(cluster, other) !== undefined,
     );
     const isFullRun = declaredNodes.every(({ kind, progress }) => kind !== "controller" || progress === "joined");
-    const expected = selectDepartingNodes("controller", isFullRun ? others : [], node.owner, {
-        declaredNodes,
-        removeUnreachableHosts: [],
-    }).filter(({ lifecycle }) => lifecycle?.protect !== true && lifecycle?.retainOnDelete !== true);
+    const expected = selectDepartingNodes("controller", isFullRun ? others : [], node.owner, context).filter(
+        ({ lifecycle }) => lifecycle?.protect !== true && lifecycle?.retainOnDelete !== true,
+    );
     // The delete of a node that another resource has taken over changes nothing.
     const listedHosts = declaredNodes.flatMap(({ host }) => host ?? []);
     const isStillListed = ({ host }: RecordedNode): boolean => haveCommonAddress(listedHosts, [host]);

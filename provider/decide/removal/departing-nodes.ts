@@ -1,7 +1,7 @@
 /**
  * Finds the "departing" nodes: nodes that are still in the cluster, but that this Pulumi run is expected to delete.
- * Pulumi does not announce deletes to a provider. They are inferred by comparing the nodes that the program declares
- * with the nodes that the cluster's annotations describe (`RecordedNode`).
+ * Pulumi does not announce deletes to a provider. The inventory tells which resources the program has dropped, and
+ * this file applies that to the nodes that the cluster's annotations describe (`RecordedNode`).
  */
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
@@ -24,7 +24,8 @@ export function selectDepartingNodes(
     kind: NodeKind,
     nodes: readonly RecordedNode[],
     owner: string,
-    { declaredNodes, removeUnreachableHosts }: Pick<RemovalContext, "declaredNodes" | "removeUnreachableHosts">,
+    { declaredNodes = [], standings, removeUnreachableHosts = [] }: Partial<RemovalContext>,
+    { includesReleased = false } = {},
 ): RecordedNode[] {
     const stack = stackOfOwner(owner);
     const stackNodes = nodes.filter((node) => stackOfOwner(node.owner) === stack);
@@ -34,13 +35,11 @@ export function selectDepartingNodes(
         const { disposition, resource } = declaredIndex.match(kind, node);
         // The worker's resource now has a different machine, possibly at the same address.
         if (kind === "worker" && machineId !== "" && (resource?.machineId ?? machineId) !== machineId) return true;
-        // "dropped": the program declares neither the node's resource nor its address.
-        // "replaced": the node's resource now has another address.
-        // "unknown": the program cannot be compared with the node. The node then counts as departing only if the user
-        // lists it in `PULUMI_MKE_REMOVE_UNREACHABLE`.
-        return disposition === "unknown"
-            ? haveCommonAddress([host, peerAddress], removeUnreachableHosts)
-            : disposition === "dropped" || disposition === "replaced";
+        if (disposition !== "dropped" && disposition !== "unknown") return disposition === "replaced";
+        // A node without a standing was released from the state, so no run deletes it.
+        const standing = standings?.get(node.owner) ?? (standings && !includesReleased ? "released" : "departing");
+        if (disposition === "dropped" && standing === "departing") return true;
+        return haveCommonAddress([host, peerAddress], removeUnreachableHosts);
     });
 }
 
@@ -60,10 +59,12 @@ export function exemptDeparting(
     cluster: ClusterFacts,
 ): HealthExemptions {
     const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
+    const select = (nodeKind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] =>
+        selectDepartingNodes(nodeKind, nodes, owner, departures, { includesReleased: true });
     const departingNodes = [
-        ...selectDepartingNodes("worker", notReadyWorkers, owner, departures),
+        ...select("worker", notReadyWorkers),
         // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
-        ...(kind === "worker" ? departingControllers(cluster, owner, departures) : []),
+        ...(kind === "worker" ? select("controller", recordedControllers(cluster, [])) : []),
     ];
     return {
         ...exemptions,

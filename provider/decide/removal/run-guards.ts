@@ -237,15 +237,14 @@ function mayDropControlPlane({ node, successor, component }: NodeDeleteContext, 
 function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
     const { node, declaredNodes } = context;
     if (declaredNodes.length === 0 || !mayDropControlPlane(context, cluster)) return undefined;
-    const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
     const controllers = recordedControllers(cluster, []);
-    const droppedControllers = selectDepartingNodes("controller", controllers, node.owner, departures);
+    const droppedControllers = selectDepartingNodes("controller", controllers, node.owner, context);
     const controllersToRemove = droppedControllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
     const memberIdsToRemove = controllersToRemove.map(({ memberId }) => memberId);
     const removesEveryMember = cluster.members.every(({ id }) => memberIdsToRemove.includes(memberIdToHex(id)));
     if (!removesEveryMember) return undefined;
-    const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, departures);
+    const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, context);
     const droppedNodeNames = new Set([...droppedControllers, ...droppedWorkers].map(({ nodeName }) => nodeName));
     const remainingNodes = nodesThatCount(cluster, "cut-off")
         .map(({ name }) => name)

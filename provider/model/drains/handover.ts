@@ -8,7 +8,7 @@
 import type { Cascade } from "../program/cascade";
 import type { DrainInputs, Role } from "../inputs";
 import type { DepartingNode } from "../program/intent";
-import type { DeclaredNode, FailedOperation } from "../program/manifest";
+import type { DeclaredNode, FailedOperation, Standings } from "../program/manifest";
 
 /** The context of a `delete`: the node as stored in the state, and what the current program declares. */
 export interface NodeDeleteContext {
@@ -16,6 +16,7 @@ export interface NodeDeleteContext {
     /** The controller addresses in the node's stored inputs. */
     readonly controllers: readonly string[];
     readonly declaredNodes: readonly DeclaredNode[];
+    readonly standings?: Standings | undefined;
     /** The nodes of this cluster for which Pulumi has called `delete` in this run, including this node. */
     readonly deletedNodes: readonly DepartingNode[];
     /** The node operations that have failed so far in this Pulumi run. */

@@ -106,7 +106,7 @@ export interface DeclaredNode {
 /** A node operation of this run that has failed. */
 export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
-/** The inventory's verdict, by `nodeKey`, on each stored or pending resource, in case the program does not declare it. */
+/** The inventory's verdict, by owner, on each stored or pending resource, in case the program does not declare it. */
 export type Standings = ReadonlyMap<string, "departing" | "undecided">;
 
 /** The information from which the provider determines which nodes are leaving the cluster in this run. */

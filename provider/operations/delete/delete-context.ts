@@ -20,6 +20,7 @@ export function deleteContextOf({ program, failures }: Run, node: NodeOutputs): 
         node,
         controllers: inputsFromOutputs(node).cluster.controllers.map(({ host }) => host),
         declaredNodes: program.nodes(),
+        standings: program.readStandings?.(),
         deletedNodes: program.deletedNodesOf(node.clusterId),
         failures: failures.all,
         // If the program still declares the node's resource, then this delete is part of replacing that resource.
