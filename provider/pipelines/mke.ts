@@ -5,6 +5,7 @@
  *
  * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
  */
+import { expectsControllerChange } from "../decide/mke/later-changes";
 import { planFlagsChange, planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
 import { kubeletLabels } from "../model/machine/flags";
 import type { NodeInputs } from "../model/inputs";
@@ -45,16 +46,22 @@ const updateMke = pipeline((operation: Operation, decideHosts: HostsChangePlanne
     // Holds `false` until `captureFrom` stores the result of `updateMkeConfig`: whether `spec.hosts` was patched.
     // `step` then passes the stored boolean to `scaleMke`.
     const configChanged = new StepResult(false);
+    const isLeaving = decideHosts === planHostRemoval;
     return [
         // MKE's admission webhook rejects writes to MkeConfig until the MkeRelease object is Ready.
         step(waitForRelease, decideHosts),
         configChanged.captureFrom(updateMkeConfig, decideHosts),
-        operation.kind === "controller" && step(scaleMke, configChanged, membershipChanged),
+        operation.kind === "controller" && step(scaleMke, configChanged, membershipChanged, isLeaving),
     ];
 });
 
-/** Waits until MKE's add-ons are stable, then optionally restarts its workloads to spread them over the controllers. */
-const scaleMke = pipeline(({ inputs }: Operation, configChanged: boolean, membershipChanged: boolean) => [
-    (configChanged || membershipChanged) && waitForAddons,
-    membershipChanged && inputs.mke.redistributeWorkloads && redistributeWorkloads,
-]);
+/** Waits until MKE's add-ons are stable. The last change of the controllers then spreads its workloads over them. */
+const scaleMke = pipeline(
+    (operation: Operation, configChanged: boolean, membershipChanged: boolean, isLeaving: boolean) => [
+        (configChanged || membershipChanged) && waitForAddons,
+        membershipChanged &&
+            operation.inputs.mke.redistributeWorkloads &&
+            !expectsControllerChange(operation, operation.departures(), isLeaving) &&
+            redistributeWorkloads,
+    ],
+);
