@@ -39,7 +39,7 @@ import type { NodeOutputs } from "../state/outputs";
 import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
-import type { LivePreviewContext } from "./live-report";
+import { announceMkeRestart, type LivePreviewContext } from "./live-report";
 import type { BootstrapVerdict } from "./live-steps";
 import { checkJoinObstacles, failOnChangedHostKey, isAboutOtherNodes } from "./live-obstacles";
 
@@ -83,6 +83,7 @@ export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInput
     return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current, { kube }) => {
         const cluster = clusterBeforeJoin(check, current, inputs);
         const node = { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] };
+        announceMkeRestart(check, node);
         return checkJoinObstacles(check, node, kube);
     });
 }
@@ -137,6 +138,8 @@ async function reportCreate(
     const { inputs } = facts;
     const { clusterId } = facts.cluster.helperController;
     if (inputs.role !== "worker") earlierSteps.controllersByCluster.set(clusterId, inputs.cluster.controllers);
+    if (isRefusal(create) || isJoin(create) || create.resumedOperation?.kind === "add")
+        announceMkeRestart(check, facts);
     if (facts.host === undefined) {
         if (!isRefusal(create) || !failOnChangedHostKey(check, JOIN_SUBJECT, facts, create))
             report.logNotChecked(JOIN_SUBJECT, facts.unreachableReason ?? "the host is unreachable");

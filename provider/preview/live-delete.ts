@@ -10,15 +10,17 @@ import { MkeError, reasonOf } from "../basics/errors";
 import { risksLeakingCredentials } from "../decide/join/early-copy";
 import { livenessOf, findNodeAndMember } from "../decide/dead-nodes/dead-nodes";
 import { recordedControllers, recordedWorkers } from "../decide/identity/recorded-nodes";
+import { mayBeClaimed } from "../decide/removal/removal-ownership";
 import { completeInputs } from "../inputs/check";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/program/intent";
-import { containsUnknown, type RawObject } from "../model/raw-object";
+import { asString, containsUnknown, type RawObject } from "../model/raw-object";
 import { buildNodeUrn } from "../model/program/owner";
-import { matchesUrn } from "../model/program/selection";
+import { findSpared } from "../model/program/selection";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
+import { readStoredResources } from "../operations/reconcile/stored-outputs";
 import { containsCiphertext } from "../model/program/stack-state";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
@@ -51,16 +53,21 @@ export async function checkDelete(
 ): Promise<void> {
     const { run, earlierSteps, report } = check;
     const subject = removalSubject(deleted.host);
-    const { targets, includesDependents, excludes } = readPulumiCommand();
-    // An exclusion also spares what the excluded resource depends on.
-    const isSelected =
-        targets.length > 0 ? matchesUrn(targets, buildNodeUrn(deleted.owner, deleted.kind)) : excludes.length === 0;
-    if (!isSelected && targets.length > 0 && !includesDependents) {
-        report.logNotChecked(subject, "`--target` skips it");
+    const command = readPulumiCommand();
+    const resources = await readStoredResources(run, deleted.owner);
+    // The program may unprotect a resource, as in `up`.
+    const whySpared = findSpared(
+        { ...command, name: "up" },
+        resources ?? [],
+    )(buildNodeUrn(deleted.owner, deleted.kind));
+    // What an exclusion spares also depends on the program.
+    const isSelected = whySpared === undefined && command.excludes.length === 0;
+    if (whySpared !== undefined && (resources !== undefined || !command.includesDependents)) {
+        report.logNotChecked(subject, whySpared);
         return;
     }
     await withClusterFacts(run, remainingNodeInputs, async (cluster, connection) => {
-        const node = findRecordedNode(deleted, cluster);
+        const node = findRecordedNode(deleted, cluster) ?? storedIdentityOf(deleted, cluster);
         if (node === undefined) {
             report.logNotChecked(subject, `the cluster of ${connection.helperController.address} has no record of it`);
             return;
@@ -73,7 +80,8 @@ export async function checkDelete(
         }
         const { clusterId } = cluster.helperController;
         // `earlierSteps` holds the changes that this preview has already predicted. They may include this removal.
-        if (earlierSteps.summarizeBefore(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
+        const { removed, unpredictedResources } = earlierSteps.summarizeBefore(clusterId);
+        if (removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
         const approximateInputs = reconstructInputs(check, deleted.kind, {
             remainingNodeInputs,
@@ -107,6 +115,11 @@ export async function checkDelete(
                 TOLERANCES.every(
                     (name) => !containsCiphertext(stored[name]) && !containsUnknown(component?.settings[name]),
                 ),
+            isHostFinal:
+                isSelected &&
+                stored !== undefined &&
+                !unpredictedResources.includes(node.nodeName) &&
+                !mayBeClaimed(stored, run.program.nodes(), resources ?? []),
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,
@@ -166,6 +179,18 @@ function findRecordedNode(
         (candidate) => candidate.owner === owner || (candidate.owner === "" && candidate.host === host),
     );
     return node && { ...node, owner, host: host ?? node.host };
+}
+
+/** A killed removal may have deleted the cluster's records, but still has to reset the host. */
+function storedIdentityOf(
+    { owner, host, storedOutputs = {} }: DeletedNode,
+    cluster: ClusterFacts,
+): DepartingNode | undefined {
+    if (storedOutputs["clusterId"] !== cluster.helperController.clusterId) return undefined;
+    const [nodeName, memberId, machineId] = ["nodeName", "memberId", "machineId"].map((key) =>
+        asString(storedOutputs[key]),
+    );
+    return host === undefined || nodeName === undefined ? undefined : { owner, host, nodeName, memberId, machineId };
 }
 
 interface InputSources {

@@ -20,7 +20,7 @@ import type { Component } from "../run/program";
 import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
-import type { LivePreviewContext } from "./live-report";
+import { announceMkeRestart, type LivePreviewContext } from "./live-report";
 import { optionsOf } from "../model/options/defaults";
 import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles, reportRemovalObstacles } from "./live-obstacles";
 
@@ -44,6 +44,8 @@ export interface PlannedRemoval {
     readonly hasCertainLosses?: boolean;
     /** Tentative, but the node's identity and what it tolerates, such as `onUnreachable`, are exact. */
     readonly hasExactSettings?: boolean;
+    /** Tentative, but no other step of the run can claim or change its machine. */
+    readonly isHostFinal?: boolean;
     /** Set if this removal first removes the dead nodes that the context permits. */
     readonly deadNodeContextOf?: (facts: Facts) => ReplacementContext;
     readonly handover: Omit<Handover, "isServing" | "successors">;
@@ -59,12 +61,15 @@ export function removalSubject(host: string | undefined): string {
  * A preview applies nothing, so the dry run uses a prediction of the cluster after the run's `earlierSteps`. For
  * example, if c4 joins before c1 is removed, c4 counts towards the quorum that remains without c1.
  */
-export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemoval): Promise<boolean> {
-    const { run, earlierSteps, report } = preview;
+export function checkRemoval(
+    preview: LivePreviewContext,
+    removal: PlannedRemoval,
+    earlierChanges = preview.earlierSteps.summarizeBefore(removal.clusterId, removal.runsLast),
+): Promise<boolean> {
+    const { run, report } = preview;
     const { inputs, state, runsLast, isTentative } = removal;
     const { failsOnObstacles } = optionsOf(inputs);
     const subject = removalSubject(inputs.host);
-    const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
     let hostsJoiningFirst: readonly string[] = [];
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
         predictCluster: (facts) => {
@@ -127,20 +132,24 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
                     );
             };
             if (isRefusal(plan)) reportIfBlocked([plan]);
+            const isHostFinal = failsOnObstacles && removal.isHostFinal && host?.machineId === state?.machineId;
+            const planContext = { ...forecastContext, ...(isHostFinal && { isTentative: false }) };
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
                 report.logNotChecked(subject, `it depends on the join of ${shortList(hostsJoiningFirst)}`);
-            else if (isRefusal(plan)) report.addRefusal(subject, inputs.host, plan, forecastContext);
+            else if (isRefusal(plan)) report.addRefusal(subject, inputs.host, plan, planContext);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const findings = await runChecks(plan);
+                if (findings.isUndecided) report.undecidedCheck = () => checkRemoval(preview, removal, earlierChanges);
                 const verdict = `${subject} ${findings.isUndecided === true ? "passes its other checks" : "is permitted"}`;
                 const description = [verdict, ...plan.notes].join("; ");
                 report.addFindings({ subject, host: inputs.host, description }, findings, forecastContext);
                 reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
             }
+            if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             const drain = { nodeName, settings: removal.drain, isRemoval: true, inputs };

@@ -1,11 +1,13 @@
 import { type ResourceRow, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
 import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
-import type { Log } from "../basics/log";
+import { bestEffort } from "../basics/best-effort";
+import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import type { Findings } from "../decide/preview/findings";
 import { type ForecastContext, isDrainFatal, severityOf } from "../decide/preview/live-preview";
 import { type Refusal, toRefusedError } from "../decide/plans/refusal";
+import type { Facts } from "../decide/tasks/facts";
 import { stops } from "../decide/workloads/protection";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
@@ -52,12 +54,14 @@ export interface PlannedDrain {
 
 /** Prints the findings for one resource, and keeps the first error that must fail the preview. */
 export class LiveReport {
-    private readonly log: Log;
+    private log: Log;
     /**
      * The error that fails the preview. The caller throws it after the check, so that it is not caught and reported as
      * "not checked".
      */
     failure: MkeError | undefined;
+    /** Repeats a dry run that the inputs of other nodes may yet decide. */
+    undecidedCheck: (() => Promise<unknown>) | undefined;
 
     readonly name: string;
 
@@ -65,6 +69,14 @@ export class LiveReport {
     constructor(row: ResourceRow) {
         this.name = row.name;
         this.log = rowLog(row, "info");
+    }
+
+    /** Throws if the refusal that the first dry run has warned of is now certain. */
+    async recheck(): Promise<void> {
+        if (this.undecidedCheck === undefined) return;
+        this.log = silentLog;
+        await bestEffort(this.undecidedCheck());
+        if (this.failure !== undefined) throw this.failure;
     }
 
     /** `subject`, here and below, names the operation: `the join`, `the removal of 10.0.0.1`. */
@@ -194,6 +206,21 @@ export class LiveReport {
             }
         }
     }
+}
+
+/** Call for a node that joins or leaves. Warns once for each cluster. */
+export function announceMkeRestart(
+    { run, report }: LivePreviewContext,
+    facts: Pick<Facts, "inputs" | "cluster">,
+): void {
+    const { inputs, cluster } = facts;
+    const key = `MKE's restart in ${cluster.helperController.clusterId}`;
+    if (!cluster.mke || inputs.role === "worker" || !inputs.mke.redistributeWorkloads || run.clusterChecks.has(key))
+        return;
+    run.clusterChecks.add(key);
+    report.warn(
+        "MKE's own Deployments and StatefulSets will be RESTARTED after the controllers have changed (`mke.redistributeWorkloads`)",
+    );
 }
 
 const DRAIN_STAGE = "previewing the drain";

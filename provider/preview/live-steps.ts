@@ -10,6 +10,7 @@ import type { ClusterFacts } from "../model/cluster";
 import type { ControllerAddress } from "../model/inputs";
 import type { DepartingNode } from "../model/program/intent";
 import type { Component } from "../run/program";
+import type { PlannedChange } from "./planned-change";
 
 /** The predicted effect of one Pulumi step (a create, update or delete) on its cluster. */
 export interface PredictedStep {
@@ -53,6 +54,8 @@ export class EarlierSteps {
     readonly deferredUpgrades = new Map<string, string>();
     /** By the `owner` of each worker that depends on the control plane. */
     readonly upgradeStartsByWorker = new Map<string, UpgradeStart>();
+    /** Those of the changes that have been previewed. A delete is previewed twice. */
+    readonly reports = new WeakMap<PlannedChange, { recheck(): Promise<void> }>();
     private readonly newNodes: (FutureNode & Pick<PredictedStep, "clusterId">)[] = [];
 
     /** Records a node that is about to join, and returns those that join the same cluster before it. */

@@ -72,15 +72,18 @@ interface NewNode {
 const earlierStepsByRun = new WeakMap<Run, EarlierSteps>();
 
 /**
- * Call once per change, in Pulumi's order. Rejects only if the change is certain to be refused, regardless of what the
+ * Call for each change, in Pulumi's order. Rejects only if the change is certain to be refused, regardless of what the
  * other steps of the run do.
  */
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
     const earlierSteps = earlierStepsByRun.get(run) ?? new EarlierSteps();
     earlierStepsByRun.set(run, earlierSteps);
+    const earlierReport = earlierSteps.reports.get(change);
+    if (earlierReport !== undefined) return earlierReport.recheck();
     const report = new LiveReport(
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
+    earlierSteps.reports.set(change, report);
     const previewInputs = change.action === "delete" ? {} : change.inputs;
     const context: LivePreviewContext = {
         run,

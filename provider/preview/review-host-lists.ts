@@ -16,9 +16,10 @@ import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
 import { type RawObject, asString, containsUnknown, stringify } from "../model/raw-object";
 import { takeInventory } from "../decide/inventory/inventory";
-import type { StoredNode } from "../decide/inventory/stored-nodes";
+import type { StoredNode, StoredNodes } from "../decide/inventory/stored-nodes";
+import { listStandings } from "../decide/removal/standings";
 import { hostsToNodes } from "../model/program/declared-node-index";
-import { type DeclaredGroup, parseManifest, MANIFEST_INPUT } from "../model/program/manifest";
+import { type DeclaredGroup, parseManifest, MANIFEST_INPUT, type Standings } from "../model/program/manifest";
 import { parseOwner, buildUrn, nodeKey } from "../model/program/owner";
 import { declaredOf, readStoredNodes } from "../operations/inventory/lists";
 import { parseResourceId } from "../run/program";
@@ -58,6 +59,8 @@ export class HostListReview {
     private readonly formerOwnerByHost = new Map<string, string>();
     /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
     private readonly newInputsByHost = new Map<string, RawObject>();
+    /** The deletes that `afterCheck` returns a second time, once every declared node has shown its inputs. */
+    private readonly repeats: PlannedChange[] = [];
     private hasRetainedHosts = false;
 
     constructor(private readonly run: Run) {}
@@ -76,7 +79,19 @@ export class HostListReview {
         const decidedHosts = await this.compareWithState(olds, inputs);
         for (const address of [host, ...decidedHosts]) this.warnOfRename(address);
         if (!isNewResource) this.reportStandaloneControllers(olds, inputs);
-        return [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
+        const isLast = this.repeats.length > 0 && program.nodes().every(({ progress }) => progress !== "declared");
+        const repeats = isLast ? this.repeats.splice(0) : [];
+        const deletes = [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
+        this.repeats.push(...deletes);
+        return [...repeats, ...deletes];
+    }
+
+    /** The standings change only with a new manifest, and at the end of the program. */
+    private shareStandings(stored: StoredNodes): void {
+        const { program } = this.run;
+        const known: Record<string, Standings> = {};
+        program.readStandings = () =>
+            (known[program.isComplete ? "all" : program.batchCount] ??= listStandings(declaredOf(this.run), stored));
     }
 
     /** Records the stored nodes that the manifests have dropped. */
@@ -158,6 +173,7 @@ export class HostListReview {
         const manifest = asString(olds[MANIFEST_INPUT]);
         const list = "nodes" in stored ? stored : manifest;
         if (this.knownLists.has(list) || !("nodes" in stored || "owner" in olds)) return;
+        if ("nodes" in stored && stored.nodes.some((node) => node.manifest !== undefined)) this.shareStandings(stored);
         const current = this.run.program.groups();
         const listedNodes = (groups: readonly DeclaredGroup[]): StoredNode[] =>
             groups.flatMap((group) => hostsToNodes(group.kind, group)).map((node) => ({ ...node, manifest }));

@@ -1,4 +1,7 @@
 import type { NodeObject } from "../../model/cluster";
+import type { DeclaredNode } from "../../model/program/manifest";
+import type { StoredResource } from "../../model/program/stack-state";
+import type { RawObject } from "../../model/raw-object";
 import { isOtherMachine, type RecordedOwnership, ownershipMarkerOf } from "../identity/identity";
 import { ownershipAnnotationsOf } from "../plans/plan-common";
 import type { SkipDeletePlan, RemovalSituation } from "../plans/plan-types";
@@ -54,6 +57,18 @@ export function checkOwnershipForRemoval(
     const advice =
         "If a killed run was adding this host again, finish that with the host in the program, then remove it.";
     return { ...refusal, advice };
+}
+
+/** True if another stored resource has this stored node's machine, or if a new address in the program may lead to it. */
+export function mayBeClaimed(
+    node: RawObject,
+    declared: readonly DeclaredNode[],
+    resources: readonly StoredResource[],
+): boolean {
+    const others = resources.map(({ outputs }) => outputs).filter(({ token }) => token !== node["token"]);
+    const hosts = new Set(others.map(({ host }) => host));
+    const hasNewHost = declared.some(({ host }) => host === undefined || !hosts.has(host));
+    return hasNewHost || others.some(({ machineId }) => machineId === node["machineId"]);
 }
 
 /** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */

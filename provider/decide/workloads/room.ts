@@ -5,8 +5,11 @@
 import { formatCount, shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import { qualifiedName, type Resources, type WorkloadPod } from "../../model/drains/workloads";
+import type { RemovalContext } from "../../model/program/manifest";
+import { OWNER_ANNOTATION } from "../host/names";
 import { requested } from "./placement";
 import type { Loss } from "./protection";
+import { findNodeOfResource } from "./successors";
 import { areTaintsTolerated, matchesNodeAffinity } from "./volumes";
 
 const AUTOSCALER_NAME = /cluster-autoscaler|karpenter/;
@@ -15,6 +18,8 @@ const ROUNDING = 1e-6;
 export interface NodeRoom {
     readonly node: NodeObject;
     readonly isUnmanagedWorker?: boolean;
+    /** The run may change its labels or taints. */
+    readonly mayBeEdited?: boolean;
     readonly allocatable: Resources;
     readonly pods: readonly WorkloadPod[];
 }
@@ -41,8 +46,17 @@ export function roomLoss({ displaced, rooms, mayChange, hasJoinToken = false }: 
             : `the remaining Nodes have too little ${resource === "pods" ? "pod capacity" : `free ${resource}`} for ${subject}`;
     if (hasJoinToken || mayScaleOut(displaced, rooms))
         return [{ kind: "needs-autoscaler", what: `${what}, unless an autoscaler adds a Node` }];
-    // The same run may edit another node's labels or taints.
-    return [{ kind: "no-room", what, isTransient: mayChange || resource === undefined }];
+    const mayBecomeSuitable = resource === undefined && rooms.some((room) => room.mayBeEdited);
+    return [{ kind: "no-room", what, isTransient: mayChange || mayBecomeSuitable }];
+}
+
+/** An update also restores declared labels, and returns a Node to service. */
+export function mayBeEdited(node: NodeObject, { declaredNodes, standings }: RemovalContext): boolean {
+    const resource = declaredNodes.find((declared) => findNodeOfResource(declared, [node]));
+    if (resource === undefined) return standings?.get(node.annotations[OWNER_ANNOTATION] ?? "") === "undecided";
+    const { settledLabels } = resource;
+    if (settledLabels === undefined || node.unschedulable || !node.ready) return true;
+    return Object.entries(settledLabels).some(([key, value]) => node.labels[key] !== value);
 }
 
 function mayScaleOut(displaced: readonly WorkloadPod[], rooms: readonly NodeRoom[]): boolean {

@@ -3,7 +3,7 @@ import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { Evidence } from "../../decide/workloads/losses";
 import { readyPods } from "../../decide/workloads/recovery";
-import { findShortage, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
+import { findShortage, mayBeEdited, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { expectsNewNode } from "../../decide/workloads/successors";
 import { claimsOf } from "../../decide/workloads/volumes";
@@ -53,7 +53,13 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
             kube.workloads.podsOn(node.name),
             kube.workloads.allocatableOn(node.name),
         ]);
-        rooms.push({ node, pods, allocatable, isUnmanagedWorker: unmanaged.has(node) });
+        rooms.push({
+            node,
+            pods,
+            allocatable,
+            isUnmanagedWorker: unmanaged.has(node),
+            mayBeEdited: isDryRun && mayBeEdited(node, departures()),
+        });
     }
     const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
     const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));

@@ -71,6 +71,14 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         assert.equal(told, `[fd00::11]:${OUTGOING} (0.2 MiB)`);
     });
 
+    it("uses the helper's current binary, which moves in /proc when k0s restarts", async () => {
+        const given = world({ passphrase: PASSPHRASE });
+        const { cluster } = given.operation;
+        cluster.locateBinary = async () => "/proc/2/exe";
+        cluster.helperController.backUp = ({ k0sPath }) => Promise.reject(new Error(`ran ${k0sPath}`));
+        await assert.rejects(take(given), /ran \/proc\/2\/exe/);
+    });
+
     it("never exposes the passphrase or writes unencrypted data locally", async () => {
         const planted = Buffer.from("planted: the cluster's private key");
         const sha256 = createHash("sha256").update(planted).digest("hex");
