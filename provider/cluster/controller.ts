@@ -34,9 +34,6 @@ import { serviceCommandOf } from "./helper-binary";
 import { requireK0sManagedEtcd } from "./storage";
 import { K0sUnresponsive, NeverJoined, NoLeader, NotInstalled, UnusableHelper } from "./unusable-helper";
 
-export { namesConfig, readYaml, type RuntimeConfig, tryReadYaml } from "./config-files";
-export { InvalidYaml } from "./unusable-helper";
-
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
 const ETCD_ERROR_WAIT = 1000;
 

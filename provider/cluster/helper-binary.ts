@@ -3,14 +3,14 @@ import type { Deadline } from "../basics/deadline";
 import type { HelperFacts } from "../model/cluster";
 import type { HostFacts } from "../model/host";
 import { DEFAULT_K0S_PATH } from "../model/machine/flags";
+import { findOtherVersion } from "../model/machine/next-start";
 
 /** The binary and arguments of the controller's service. */
 export function serviceCommandOf(facts: HostFacts, runningVersion: string): Pick<HelperFacts, "k0sPath" | "args"> {
     const [binaryPath = facts.binary?.path ?? "k0s", ...args] = facts.units.controller?.args ?? [];
-    const { pid, version = runningVersion, faults = [] } = facts.nextStart ?? {};
-    const isOtherFile = version !== runningVersion || faults.some(({ kind }) => kind === "binary-missing");
-    // An upgrade is about to end the process.
-    const usesProcess = isOtherFile && pid !== undefined && facts.marker?.operation?.kind !== "upgrade";
+    const { pid, faults = [] } = facts.nextStart ?? {};
+    const isOther = findOtherVersion(facts.nextStart, facts.marker?.operation?.kind, [runningVersion]) !== undefined;
+    const usesProcess = pid !== undefined && (isOther || faults.some(({ kind }) => kind === "binary-missing"));
     return { k0sPath: usesProcess ? `/proc/${pid}/exe` : binaryPath, args };
 }
 
