@@ -3,10 +3,10 @@
  * `diff` reads the cluster once per run, and refreshes the nodes on which an earlier run has left a trace.
  */
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { bestEffort } from "../basics/best-effort";
-import { Deadline, awaitWithDeadline } from "../basics/deadline";
+import { checkOrWarn } from "../basics/best-effort";
+import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
-import { TimeoutError, reasonOf } from "../basics/errors";
+import { reasonOf } from "../basics/errors";
 import { withCluster } from "../cluster/with-cluster";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
@@ -20,15 +20,15 @@ import type { ObservedOutputs } from "../model/outputs";
 import { parseUpgradeRecord } from "../model/versions/upgrade";
 import type { Run } from "../run/run";
 import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs, withAddedDrift } from "../state/outputs";
-import { claimAbandonedJoins } from "./inventory/join-drift";
+import { claimAbandonedJoins, claimUncheckedJoins } from "./inventory/join-drift";
+import { readStoredNodes } from "./inventory/lists";
 import { pickObservedOutputs } from "./observed-outputs";
 import { read } from "./read";
+import { READ_CLUSTER_SECONDS } from "./reconcile/probe-host";
 import { newNode, readOnlyRequestOf } from "./reconcile/session";
-import { openTarget, probeBriefly, logOf } from "./reconcile/target";
+import { openTarget, probeBriefly, logOf, shortTimeoutSeconds } from "./reconcile/target";
 
-const READ_SECONDS = 10;
-/** Longer than the interval at which a lock is renewed. */
-const WATCH_SECONDS = 40;
+const PROBE_SECONDS = 10;
 const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not complete");
 
 /** `busy`: a preview runs beside an update of its stack, whose changes are not unfinished. Undefined: the cluster is unreachable. */
@@ -46,30 +46,33 @@ function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
 
 async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
     const log = rowLog(diagnosticRowOf(olds), "info");
-    const timeoutError = (): TimeoutError =>
-        new TimeoutError({ stage: "inspecting the cluster", what: "no response in time" });
     try {
         const inputs = inputsFromOutputs(olds);
         const request = readOnlyRequestOf(newNode(run, inputs, olds));
         // Nothing is changed, so a controller may serve as its own helper.
         const self = inputs.role === "worker" ? [] : [{ host: inputs.host, connection: inputs.connection }];
-        const readWithin = <T>(seconds: number, action: (kube: Kube) => Promise<T>): Promise<T> => {
-            const deadline = Deadline.afterSeconds(seconds);
-            const candidates = [...self, ...request.candidates];
-            const result = withCluster({ ...request, candidates }, deadline, ({ kube }) => action(kube));
-            return awaitWithDeadline(deadline, result, timeoutError);
-        };
-        const { traces, recentLocks } = await readWithin(READ_SECONDS, (kube) => listTraces(kube, olds.owner));
+        const candidates = [...self, ...request.candidates];
+        // A cluster is slowest after a killed join, which is also when this read matters most.
+        const stored = await readStoredNodes(run, olds.owner);
+        const limit = "nodes" in stored && stored.pendingCreates.length > 0 ? Infinity : READ_CLUSTER_SECONDS;
+        const readPatiently = <T>(action: (kube: Kube) => Promise<T>): Promise<T> =>
+            withCluster({ ...request, candidates }, Deadline.afterSeconds(shortTimeoutSeconds(inputs)), ({ kube }) =>
+                waitFor({
+                    stage: "inspecting the cluster",
+                    deadline: Deadline.afterSeconds(Math.min(inputs.timeouts.api, limit)),
+                    poll: async () => ({ done: await action(kube) }),
+                }),
+            );
+        const { traces, recentLocks } = await readPatiently((kube) => listTraces(kube, olds.owner));
         const mayBeBusy = recentLocks.length > 0 && run.program.intentOf(olds)?.phase !== "update";
-        if (!mayBeBusy || !(await readWithin(WATCH_SECONDS, (kube) => isAnyHolderRunning(kube, recentLocks))))
-            return traces;
+        if (!mayBeBusy || !(await readPatiently((kube) => isAnyHolderRunning(kube, recentLocks)))) return traces;
         log.line(
             "another update of this stack is running, so this preview may show what that update is changing",
             "quiet",
         );
         return "busy";
     } catch (error) {
-        log.line(`not checked for changes that an interrupted run left unfinished: ${reasonOf(error)}`, "quiet");
+        log.warn(`not checked for changes that an interrupted run left unfinished: ${reasonOf(error)}`);
         return undefined;
     }
 }
@@ -96,7 +99,7 @@ export async function refreshIfUnfinished(
     // Read before this run's first change, even if this node has no use for the result.
     const traces = await readTracesOnce(run, olds);
     if (traces === "busy") return undefined;
-    const abandoned = traces === undefined ? [] : await claimAbandonedJoins(run, olds, traces);
+    const abandoned = await (traces ? claimAbandonedJoins(run, olds, traces) : claimUncheckedJoins(run, olds));
     const observed = await refreshNode({ run, id, olds, isReplaced }, traces);
     // The create of a replacement, or a resumed join, removes the abandoned joins too.
     if (abandoned.length === 0 || olds.status === "joining" || isReplaced()) return observed;
@@ -113,7 +116,8 @@ async function refreshNode(
     if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
     const inputs = inputsFromOutputs(olds);
     if (verdict === "ask-host") {
-        const host = await bestEffort(probeBriefly(openTarget({ inputs, state: olds }), inputs, READ_SECONDS));
+        const probe = probeBriefly(openTarget({ inputs, state: olds }), inputs, PROBE_SECONDS);
+        const host = await checkOrWarn(logOf(inputs), "its host for an interrupted operation", probe);
         if (host === undefined || !confirmsInterruption(host, olds, traces)) return undefined;
     }
     const effects = traces ? listEffectsOn(olds, traces) : [];

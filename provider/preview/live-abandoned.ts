@@ -1,21 +1,21 @@
 /** Names and checks, in a live preview, the removal of the joins that a killed run has abandoned (safety.md 41). */
 import { bestEffort } from "../basics/best-effort";
-import { Deadline } from "../basics/deadline";
-import { withCluster } from "../cluster/with-cluster";
 import { identifyJoin } from "../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../decide/inventory/unstored-joins";
 import type { NodeInputs } from "../model/inputs";
 import { reportObstacles } from "../operations/inventory/abandoned-joins";
 import { borrowInputs } from "../operations/inventory/borrowed-inputs";
+import { announceDroppedCreates } from "../operations/inventory/dropped-creates";
 import { readStoredNodes } from "../operations/inventory/lists";
 import { deadNodeContextOf, isDeclaredUnderOtherAddress } from "../operations/inventory/remove-abandoned";
 import { listKnownJoins, readUnstoredJoins, type UnstoredJoins } from "../operations/inventory/unstored-joins";
 import { gatherSharedFacts } from "../operations/reconcile/facts";
 import { observe } from "../operations/reconcile/loop";
-import { READ_CLUSTER_SECONDS } from "../operations/reconcile/probe-host";
-import { newNode, readOnlyRequestOf } from "../operations/reconcile/session";
+import { newNode } from "../operations/reconcile/session";
+import { stackLog } from "../operations/reconcile/stored-outputs";
 import type { Run } from "../run/run";
 import { describeRemoval } from "./effects";
+import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { checkRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
@@ -34,7 +34,10 @@ const searchesByRun = new WeakMap<Run, Map<string, Promise<UnstoredJoins | undef
 export async function previewAbandonedJoins(context: LivePreviewContext, change: NextChange): Promise<void> {
     const { run, earlierSteps } = context;
     const joins = await findJoins(run, change);
-    if (joins === undefined) return;
+    if (joins === undefined) {
+        await announceDroppedCreates(run, change.inputs.owner);
+        return;
+    }
     reportObstacles(joins, change.inputs, change.changesVoters);
     const { abandoned, undecided } = joins.selectUndeclared();
     // Its resource's `host` is not known until `pulumi up`, which usually means a new machine.
@@ -56,18 +59,13 @@ async function findJoins(run: Run, { inputs, clusterId: storedId }: NextChange):
     if (known !== undefined) return known;
     const stored = await readStoredNodes(run, inputs.owner);
     if ("unreadable" in stored || stored.nodes.length + stored.pendingCreates.length === 0) return undefined;
-    // The `diff` of a stored node has tried briefly, through the stored controllers. A killed run may have replaced those.
+    // The `diff` of a stored node has tried, through the stored controllers. A killed run may have replaced those.
     if (storedId !== undefined && stored.pendingCreates.length === 0) return undefined;
     const searches = searchesByRun.get(run) ?? new Map<string, Promise<UnstoredJoins | undefined>>();
     searchesByRun.set(run, searches);
     const search = (): Promise<UnstoredJoins> =>
-        withCluster(
-            readOnlyRequestOf(newNode(run, inputs, {})),
-            Deadline.afterSeconds(READ_CLUSTER_SECONDS),
-            (cluster) =>
-                readUnstoredJoins(run, { ...cluster.helperControllerFacts, owner: inputs.owner }, cluster.kube, {
-                    mayRunBesideUpdate: true,
-                }),
+        withClusterFacts(run, inputs, ({ helperController }, { kube }) =>
+            readUnstoredJoins(run, { ...helperController, owner: inputs.owner }, kube, { mayRunBesideUpdate: true }),
         );
     const joins = searches.get(hosts.join()) ?? bestEffort(search());
     searches.set(hosts.join(), joins);
@@ -84,7 +82,9 @@ async function previewRemoval(
     const inputs = withPreviewTimeouts(borrowInputs(run, join, via));
     if (await isDeclaredUnderOtherAddress(run, joins, join, inputs)) return;
     const condition = isCertain ? "is not in the program, and" : "unless its resource gets that address again,";
-    report.warn(`${describeUnstoredJoin(join)}, ${condition} will be ${describeRemoval(inputs.role)}`);
+    stackLog(via.owner, join.nodeName).warn(
+        `${describeUnstoredJoin(join)}, ${condition} will be ${describeRemoval(inputs.role)}`,
+    );
     const subject = removalSubject(join.host);
     const hasSuccessor = run.program.nodes().some(({ kind, progress }) => kind === join.kind && progress !== "joined");
     try {

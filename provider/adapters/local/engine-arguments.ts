@@ -1,7 +1,8 @@
 /** Pulumi's protocol does not tell a provider about `--target`, so this reads the CLI's own command line. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { engineAddress } from "../../basics/engine";
+import { parsePulumiCommand } from "../../model/program/pulumi-command";
 
 /** A shell script starts the provider, and a version manager may wrap `node`. */
 const MAX_ANCESTORS = 8;
@@ -12,29 +13,51 @@ export interface ProcessInfo {
     readonly argv: readonly string[];
 }
 
-let cached: { readonly args: readonly string[] | undefined } | undefined;
+interface EngineProcess {
+    readonly id: number;
+    readonly args: readonly string[];
+}
+
+let cached: { readonly engine: EngineProcess | undefined } | undefined;
 
 /** Undefined if they cannot be read. They may hold secrets, such as the value of `--config`. */
 export function readEngineArguments(): readonly string[] | undefined {
+    return readEngine()?.args;
+}
+
+/** The CLI's working directory, after `--cwd`. Undefined if it cannot be read, as on Windows. */
+export function readEngineDirectory(): string | undefined {
+    const id = process.platform === "win32" ? undefined : readEngine()?.id;
+    if (id === undefined) return undefined;
+    try {
+        if (process.platform === "linux") return realpathSync(`/proc/${id}/cwd`);
+        return realpathSync(/^n(.+)/m.exec(query("lsof", ["-a", "-p", String(id), "-d", "cwd", "-Fn"]))?.[1] ?? ".");
+    } catch {
+        return undefined;
+    }
+}
+
+function readEngine(): EngineProcess | undefined {
     const address = engineAddress(process.argv);
     if (address === undefined) return undefined;
-    cached ??= { args: findEngineArguments(process.ppid, `${address.host}:${address.port}`, readProcess) };
-    return cached.args;
+    cached ??= { engine: findEngine(process.ppid, `${address.host}:${address.port}`, readProcess) };
+    // Behind an unusual wrapper, that ancestor may not be the CLI.
+    return parsePulumiCommand(cached.engine?.args, {}).name === undefined ? undefined : cached.engine;
 }
 
 /**
- * The CLI is the nearest ancestor that does not pass the engine's address on, whatever its name. The result may
+ * The CLI is the nearest ancestor that does not pass the engine's address on, whatever its name. Its `args` may
  * begin with the rest of its path, behind an emulator or after a space.
  */
-export function findEngineArguments(
+export function findEngine(
     parentId: number,
     address: string,
     read: (id: number) => ProcessInfo,
-): readonly string[] | undefined {
+): EngineProcess | undefined {
     try {
         for (let id = parentId, depth = 0; id > 0 && depth < MAX_ANCESTORS; depth += 1) {
             const { argv, parentId: next } = read(id);
-            if (!argv.some((word) => word.includes(address))) return argv.slice(1);
+            if (!argv.some((word) => word.includes(address))) return { id, args: argv.slice(1) };
             id = next;
         }
     } catch {

@@ -11,6 +11,7 @@ import { type Refusal, refuse } from "../plans/refusal";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 import { findHostMember } from "../etcd/host-member";
 import { ownershipMarkerOf } from "../identity/identity";
+import { RESOURCE_ANNOTATION } from "../identity/recorded-nodes";
 import type { Facts, Plan } from "../tasks/facts";
 import { decideRemovalIfDead, decideRemoveFromCluster } from "../tasks/remove";
 import type { Declared, Inventory } from "./inventory";
@@ -72,7 +73,15 @@ export function refuseOverObstacle(join: UnstoredJoin): Refusal {
 export function describeUndecidedJoin(join: UnstoredJoin): string {
     return (
         `${describeUnstoredJoin(join)}, has not been declared so far. Unless the program declares it after an \`await\`, ` +
-        `it may stay in the cluster without a resource, so do not terminate its machine. ${redeclareAdvice(join)}`
+        `it is removed and ERASED if this run deletes a node. Otherwise it may stay in the cluster without a resource, so do not terminate its machine. ${redeclareAdvice(join)}`
+    );
+}
+
+export function describeStrayVoter({ owner, host, nodeName }: UnstoredJoin): string {
+    return (
+        `the etcd member on ${host} has this stack's mark, but no resource. It counts towards quorum, so do not terminate its machine. ` +
+        `To adopt it, declare ${host} as ${JSON.stringify(parseOwner(owner).name)} and run \`pulumi up\`. To remove it, then undo that edit and run again. ` +
+        `To leave it unmanaged and end this warning, run \`kubectl annotate etcdmember ${nodeName} ${RESOURCE_ANNOTATION}-\`.`
     );
 }
 

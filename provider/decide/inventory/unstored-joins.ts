@@ -86,6 +86,16 @@ export function findUnstoredJoins(
         .flatMap((node) => toUnstoredJoin(withCondition(node, running), stored.pendingCreates) ?? []);
 }
 
+/** The etcd members that have this stack's mark, but no resource. They were released, or Pulumi has lost their creates. */
+export function findStrayVoters(running: Running, stored: readonly StoredNode[], stackOwner: string): UnstoredJoin[] {
+    const etcdMembers = running.etcdMembers.filter(({ leave, joined }) => !leave && joined !== "False");
+    // Without the Nodes, each `nodeName` is the name of an EtcdMember.
+    return listRunningNodes({ nodes: [], locks: [], etcdMembers })
+        .filter(({ owner }) => areInSameStack(owner, stackOwner))
+        .filter((node) => !stored.some((storedNode) => mayBeSameNode(storedNode, node, running)))
+        .map((node) => withCondition(node, running));
+}
+
 function withCondition(node: RunningNode, { nodes, etcdMembers }: Running): UnstoredJoin {
     const kubeNode = findNodeByName(nodes, node.nodeName);
     const hasNode = kubeNode !== undefined;
@@ -121,7 +131,7 @@ function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): 
 
 /** Whether the records prove that Pulumi never stored the node. Returns an obstacle if they only suggest it. */
 function judgeProof(
-    { record, isAnnotated, pendingCreate }: UnstoredJoin,
+    { record, isAnnotated, isInCluster, pendingCreate, pendingTokens = [] }: UnstoredJoin,
     hasTokenOfCreate: boolean,
 ): "sufficient" | "none" | Obstacle {
     if (hasTokenOfCreate || record?.isAbandoned === true) return "sufficient";
@@ -130,13 +140,16 @@ function judgeProof(
     // The record of a finished join also remains if the lock could not be released.
     const isUnfinished = record.storedToken === undefined && (!isAnnotated || isLegacyCreate);
     if (!isUnfinished) return "none";
-    return pendingCreate !== undefined || record.tracksStorage === true ? "sufficient" : WITHOUT_PENDING_CREATE;
+    // A killed create stays pending even if Pulumi has stored its retry.
+    const isOtherCreate = record.createToken !== undefined && !pendingTokens.includes(record.createToken);
+    if (pendingCreate !== undefined && !isOtherCreate) return "sufficient";
+    return isInCluster ? WITHOUT_PENDING_CREATE : "none";
 }
 
 const PROTECTED = { what: "it was created with `protect`", advice: "" };
 const WITHOUT_PENDING_CREATE = {
-    what: "without a pending create, a record of release 0.11.0 or older does not show whether the node was released from the state",
-    advice: "",
+    what: "without its pending create, the state does not show whether the node was released, or had `protect` or `retainOnDelete`",
+    advice: "If its machine is gone, delete a worker's Node; for a controller, follow the advice of `pulumi refresh`.",
 };
 const WITHOUT_TOKEN = {
     what: "a pending create of release 0.11.0 or older does not show whether the node was stored later",

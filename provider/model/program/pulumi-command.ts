@@ -82,6 +82,11 @@ export function parsePulumiCommand(
     };
 }
 
+/** The value of `--stack`. */
+export function parseStackFlag(args: readonly string[]): string | undefined {
+    return parseArguments(args).flags.findLast(({ flag }) => flag === "stack")?.value;
+}
+
 /** Whether Pulumi may skip some resources. Without a `name`, false proves nothing. */
 export function isTargeted({ targets, excludes, excludesProtected }: PulumiCommand): boolean {
     return targets.length > 0 || excludes.length > 0 || excludesProtected;

@@ -7,11 +7,10 @@ import { settleAll } from "../../basics/settle-all";
 import { TOKEN_ANNOTATION } from "../../decide/host/names";
 import { type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import type { NodeObject } from "../../model/cluster";
-import { containsMatch, isObject } from "../../model/raw-object";
 import { buildNodeUrn } from "../../model/program/owner";
 import { findSpared } from "../../model/program/selection";
+import { containsCiphertext } from "../../model/program/stack-state";
 import { guessConnection } from "../../run/sibling-connection";
-import { SECRET_SIGNATURE } from "../../state/failed-update";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
@@ -38,7 +37,7 @@ async function redirectWorkers(controller: StoredNode, workers: readonly NodeObj
     await settleAll(
         ...workers.map(async (node) => {
             const worker = run.outputs.findNode(state.clusterId ?? "", node) ?? (await readUnseen(controller, node));
-            if (worker !== undefined && (await isInRun(controller, worker)) && !hasUnreadableSecret(worker))
+            if (worker !== undefined && (await isInRun(controller, worker)) && !containsCiphertext(worker))
                 await redirectWorker(run, worker);
         }),
     );
@@ -67,13 +66,8 @@ async function readUnseen(
     const token = annotations[TOKEN_ANNOTATION];
     const stored = resources?.find((outputs) => token !== undefined && outputs["token"] === token);
     if (stored?.["role"] !== "worker" || typeof stored["hostKey"] !== "string") return undefined;
-    const connection = hasUnreadableSecret(stored["connection"])
+    const connection = containsCiphertext(stored["connection"])
         ? guessConnection({ role: "worker", owner: String(stored["owner"]) }, run.program.checkedInputs())
         : stored["connection"];
     return connection === undefined ? undefined : readNodeOutputs({ ...stored, connection, cluster: inputs.cluster });
-}
-
-function hasUnreadableSecret(outputs: unknown): boolean {
-    const keys = ["ciphertext", ...Object.keys(SECRET_SIGNATURE)];
-    return containsMatch(outputs, (value) => isObject(value) && keys.some((key) => key in value));
 }

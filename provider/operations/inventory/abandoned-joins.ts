@@ -20,6 +20,7 @@ import type { Run } from "../../run/run";
 import { READ_CLUSTER_SECONDS } from "../reconcile/probe-host";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { Session } from "../reconcile/session";
+import { stackLog } from "../reconcile/stored-outputs";
 import { logOf } from "../reconcile/target";
 import { removeAbandonedJoin } from "./remove-abandoned";
 import { listKnownJoins, readUnstoredJoins, type RemovalFailure, type UnstoredJoins } from "./unstored-joins";
@@ -90,10 +91,11 @@ export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVo
     for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle !== undefined)) {
         const refusal = refuseOverObstacle(join);
         if (changesVoters && blocksControllerChanges(join)) throw toRefusedError(refusal, via.host);
-        if (joins.isFirst("warning", join)) logOf(via).warn(`${refusal.what}. ${refusal.advice ?? ""}`);
+        if (joins.isFirst("warning", join))
+            stackLog(via.owner, join.nodeName).warn(`${refusal.what}. ${refusal.advice ?? ""}`);
     }
     for (const join of joins.selectMissing())
-        if (joins.isFirst("missing", join)) logOf(via).warn(describeUndecidedJoin(join));
+        if (joins.isFirst("missing", join)) stackLog(via.owner, join.nodeName).warn(describeUndecidedJoin(join));
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Pulumi calls the provider only for its own resources. So one of them reports an unstored join as drift, and is updated. */
+import { checkOrWarn } from "../../basics/best-effort";
 import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { describeUnstoredJoin, type Running, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
@@ -7,7 +8,9 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import type { Session } from "../reconcile/session";
+import { stackLog } from "../reconcile/stored-outputs";
 import { reportObstacles } from "./abandoned-joins";
+import { announceDroppedCreates } from "./dropped-creates";
 import { readUnstoredJoins } from "./unstored-joins";
 
 /** For `diff`. The first working node that Pulumi shows after the program has dropped a join gets its drift. */
@@ -20,16 +23,39 @@ export async function claimAbandonedJoins(run: Run, olds: NodeOutputs, running: 
     return abandoned.filter((join) => join.obstacle === undefined && joins.isFirst("update", join)).map(driftOfJoin);
 }
 
+/** A pending create does not name its cluster, so each cluster is searched for it. */
+const clustersByCreate = new WeakMap<StoredNode, readonly unknown[]>();
+
+/**
+ * For a `diff` that could not read the cluster. The update that this drift causes looks again, with the program's
+ * current credentials and timeouts. It removes the controller, or fails the run before Pulumi terminates the machine.
+ */
+export async function claimUncheckedJoins(run: Run, olds: NodeOutputs): Promise<Drift[]> {
+    const dropped = await announceDroppedCreates(run, olds.owner);
+    const searched = (create: StoredNode): readonly unknown[] => clustersByCreate.get(create) ?? [];
+    const creates = dropped.filter(
+        (create) => create.kind === "controller" && !searched(create).includes(olds.clusterId),
+    );
+    if (olds.status !== "ready") return [];
+    for (const create of creates) clustersByCreate.set(create, [...searched(create), olds.clusterId]);
+    return creates.map(({ host = "its host" }) =>
+        otherDrift(
+            `the cluster has not been checked for the controller on ${host}, whose join was interrupted before Pulumi stored it`,
+        ),
+    );
+}
+
 /** For a refresh, which does not see the program. Every refresh selects the same node, so that its result is stable. */
 export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: NodeOutputs): Promise<Drift[]> {
     // `diff` refreshes nodes too, and knows which joins the program resumes.
     if (run.program.batchCount > 0) return [];
     const subject = { owner: outs.owner, clusterId: cluster.helperControllerFacts.clusterId };
-    const joins = await readUnstoredJoins(run, subject, cluster.kube, { mayRunBesideUpdate: true });
-    if (joins.all.length === 0) return [];
+    const reading = readUnstoredJoins(run, subject, cluster.kube, { mayRunBesideUpdate: true });
+    const joins = await checkOrWarn(log, "for nodes that a killed run has left", reading);
+    if (joins === undefined || joins.all.length === 0) return [];
     for (const join of joins.all.filter((one) => one.obstacle !== undefined && joins.isFirst("warning", one))) {
         const { what, advice = "" } = refuseOverObstacle(join);
-        log.warn(`${what}. ${advice}`);
+        stackLog(outs.owner, join.nodeName).warn(`${what}. ${advice}`);
     }
     const isUsable = ({ clusterId, resource }: StoredNode): boolean =>
         clusterId === joins.clusterId &&

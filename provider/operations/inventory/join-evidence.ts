@@ -1,4 +1,19 @@
-/** What a join leaves behind, so that a later run can tell an abandoned join from a node that was adopted or released. */
+/**
+ * What a join leaves behind, so that a later run can tell an abandoned join from a node that was adopted or released.
+ *
+ * For example, the program adds w3. `check` puts the token T into its inputs, which Pulumi saves as a pending create.
+ * Later, w3 is in the cluster, but in neither the program nor the state:
+ *
+ * | What had happened                         | Pending create | The cluster has                | w3        |
+ * | ----------------------------------------- | -------------- | ------------------------------ | --------- |
+ * | The CLI was killed during the join        | T              | A record with `createToken` T  | Is erased |
+ * | It was killed just after the join         | T              | A Node with T                  | Is erased |
+ * | It was killed while it adopted w3         | T              | A Node with another token      | Stays     |
+ * | The create failed; `pulumi state delete`  | None           | A record with `storedToken` T  | Stays     |
+ * | The same, but `recordAsStored` failed too | None           | A record with `createToken` T  | Stays, with a warning |
+ *
+ * Clearing the pending creates makes the first case look like the last, so a record alone never permits an erasure.
+ */
 import { randomUUID } from "node:crypto";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
@@ -25,9 +40,8 @@ export async function joinEvidenceOf(
     const { run, node, inputs, state } = session;
     const isStored = node.isNew !== true && node.isUnderway !== true;
     const heldLock = withRecordFields(held, {
-        tracksStorage: true,
         ...(run.program.batchCount > 1 && { isLate: true }),
-        ...(isStored && state.token !== undefined && { storedToken: state.token }),
+        ...(state.token !== undefined && (isStored ? { storedToken: state.token } : { createToken: state.token })),
     });
     if (!isAdoption) return { heldLock };
     // The retry of a create that was killed after its join goes on with that join. Any other adoption is not one.

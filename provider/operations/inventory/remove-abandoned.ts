@@ -27,7 +27,8 @@ import { observe, reconcile } from "../reconcile/loop";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { type DeadNode, newNode } from "../reconcile/session";
-import { logOf, openTarget, probeBriefly } from "../reconcile/target";
+import { stackLog } from "../reconcile/stored-outputs";
+import { openTarget, probeBriefly } from "../reconcile/target";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { borrowInputs } from "./borrowed-inputs";
 import type { UnstoredJoins } from "./unstored-joins";
@@ -42,7 +43,9 @@ export async function removeAbandonedJoin(
     const inputs = borrowInputs(run, join, via);
     const known = { clusterId: joins.clusterId, nodeName: join.nodeName };
     if (await isDeclaredUnderOtherAddress(run, joins, join, inputs)) return;
-    logOf(via).line(`removing ${describeUnstoredJoin(join)}; the program does not declare it`, "quiet");
+    stackLog(via.owner, join.nodeName).warn(
+        `${describeUnstoredJoin(join)}, is not in the program, and will be removed and ERASED`,
+    );
     try {
         const state = await observe(newNode(run, inputs, known), async (session) =>
             identifyJoin(join, await gatherSharedFacts(session)),

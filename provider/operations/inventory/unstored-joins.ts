@@ -2,10 +2,15 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { Queue } from "../../basics/queue";
-import { selectUndeclaredJoins, type UndeclaredJoins } from "../../decide/inventory/abandoned-joins";
+import {
+    describeStrayVoter,
+    selectUndeclaredJoins,
+    type UndeclaredJoins,
+} from "../../decide/inventory/abandoned-joins";
 import { takeInventory } from "../../decide/inventory/inventory";
 import type { StoredNode, StoredNodes } from "../../decide/inventory/stored-nodes";
 import {
+    findStrayVoters,
     findUnstoredJoins,
     mayHaveUnstoredJoins,
     type Running,
@@ -18,6 +23,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
+import { stackLog } from "../reconcile/stored-outputs";
 import { declaredOf, readStoredNodes } from "./lists";
 
 export interface RemovalFailure {
@@ -84,7 +90,7 @@ const joinsByRun = new WeakMap<Run, Map<string, Promise<UnstoredJoins>>>();
 
 /**
  * `source` is the cluster, or what the caller has just read from it. A read that fails is not remembered. A preview may
- * run beside an update, whose joins are not abandoned.
+ * run beside an update, whose joins are not abandoned. Also warns of the voters that nothing accounts for.
  */
 export function readUnstoredJoins(
     run: Run,
@@ -99,6 +105,10 @@ export function readUnstoredJoins(
         const stored = await readStoredNodes(run, owner);
         const running = "locks" in source ? source : await readRunning(source, stored, mayRunBesideUpdate && owner);
         const joins = running && findUnstoredJoins(running, stored, { stackOwner: owner, clusterId });
+        const strays = running && "nodes" in stored ? findStrayVoters(running, stored.nodes, owner) : [];
+        for (const voter of strays.filter((one) => joins?.some((join) => keyOf(join) === keyOf(one)) !== true))
+            if (takeInventory(declaredOf(run), []).standingOfJoin(voter) !== "declared")
+                stackLog(owner, voter.nodeName).warn(describeStrayVoter(voter));
         return new UnstoredJoins(run, clusterId, "nodes" in stored ? stored.nodes : [], joins ?? []);
     };
     const joins = byCluster.get(clusterId) ?? read();
@@ -107,7 +117,7 @@ export function readUnstoredJoins(
     return joins;
 }
 
-/** Undefined if there is nothing to find, or if an update of `watchedOwner`'s stack is running. */
+/** Undefined if an update of `watchedOwner`'s stack is running. */
 async function readRunning(
     kube: Kube,
     stored: StoredNodes | UnreadableState,
@@ -115,7 +125,7 @@ async function readRunning(
 ): Promise<Running | undefined> {
     const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
     const locks = leases.flatMap(listLockTraces);
-    if (!mayHaveUnstoredJoins(locks, stored)) return undefined;
+    if (!mayHaveUnstoredJoins(locks, stored)) return { locks, nodes: [], etcdMembers: await kube.etcdMembers() };
     if (watchedOwner !== false && (await isAnyHolderRunning(kube, selectRecentLocks(leases, watchedOwner, kube.now()))))
         return undefined;
     return { locks, nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };

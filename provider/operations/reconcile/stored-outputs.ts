@@ -1,5 +1,8 @@
+import { readEngineArguments } from "../../adapters/local/engine-arguments";
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
+import type { Log } from "../../basics/log";
+import { parseStackFlag } from "../../model/program/pulumi-command";
 import { stackOfOwner, buildUrn } from "../../model/program/owner";
 import type { RawObject } from "../../model/raw-object";
 import type { StackState, StoredResource, UnreadableState } from "../../model/program/stack-state";
@@ -9,17 +12,34 @@ const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();
 
 /** The state of `owner`'s stack. One export serves the whole run, which warns once if it fails. */
 export function readStackState(run: Run, owner: string): Promise<StackState | UnreadableState> {
-    const state = statesByRun.get(run) ?? exportOrWarn(stackOfOwner(owner));
+    const state = statesByRun.get(run) ?? exportOrWarn(run, owner);
     statesByRun.set(run, state);
     return state;
 }
 
-async function exportOrWarn(stack: string): Promise<StackState | UnreadableState> {
-    const state = await exportStack(stack);
+/** Logs on the row of `owner`'s stack, for a subject that has no resource. Each line begins with `name`. */
+export function stackLog(owner: string, name: string): Log {
+    const stack = stackOfOwner(owner);
+    return rowLog({ name, urn: buildUrn(stack, "pulumi:pulumi:Stack", stack.split("/").slice(1).join("-")) }, "info");
+}
+
+/** After `pulumi stack rename`, a stored owner has the old name. So the program and the CLI are asked first. */
+async function exportOwnStack(run: Run, owner: string): Promise<StackState | UnreadableState | undefined> {
+    const declaredOwner = run.program.groups()[0]?.prefix;
+    const args = declaredOwner === undefined ? readEngineArguments() : undefined;
+    if (args === undefined) return exportStack(stackOfOwner(declaredOwner ?? owner));
+    const named = parseStackFlag(args);
+    const state = await exportStack(named);
+    // No stack may be selected, or another one by now.
+    const hasOwner = state && "resources" in state && state.resources.some(({ outputs }) => outputs["owner"] === owner);
+    return named !== undefined || hasOwner === true ? state : exportStack(stackOfOwner(owner));
+}
+
+async function exportOrWarn(run: Run, owner: string): Promise<StackState | UnreadableState> {
+    const state = await exportOwnStack(run, owner);
     if (state === undefined) return { unreadable: "Pulumi did not start this process" };
-    const rootName = stack.split("/").slice(1).join("-");
     if ("unreadable" in state)
-        rowLog({ name: "pulumi-mke", urn: buildUrn(stack, "pulumi:pulumi:Stack", rootName) }, "info").warn(
+        stackLog(owner, "pulumi-mke").warn(
             `the stack's state cannot be read, so this run may overlook nodes that the program does not declare: ${state.unreadable}`,
         );
     return state;

@@ -1,4 +1,5 @@
 import { bestEffort } from "../../basics/best-effort";
+import { reasonOf } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/controller";
 import {
     daemonSetsWithAddress,
@@ -17,14 +18,19 @@ export async function findPinnedAddressWarning(
     peerAddress: string,
 ): Promise<string | undefined> {
     const addresses = [host, peerAddress];
+    let unchecked: string | undefined;
+    const onFailure = (error: unknown): void => {
+        unchecked = `could not check whether the cluster's settings hard-code ${host}: ${reasonOf(error)}`;
+    };
     const [dynamicConfig, daemonSets = []] = await Promise.all([
-        bestEffort(kube.dynamicConfig()),
-        bestEffort(kube.system.daemonSets()),
+        bestEffort(kube.dynamicConfig(), onFailure),
+        bestEffort(kube.system.daemonSets(), onFailure),
     ]);
-    return pinnedAddressWarning(host, [
+    const warning = pinnedAddressWarning(host, [
         ...settingsWithAddress(addresses, dynamicConfig ?? config),
         ...daemonSetsWithAddress(addresses, daemonSets),
     ]);
+    return warning ?? unchecked;
 }
 
 /** Only warns, because the controller may be dead, or its replacement may take over the address. */

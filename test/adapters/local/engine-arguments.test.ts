@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { findEngineArguments, parseWindowsProcess } from "../../../provider/adapters/local/engine-arguments";
+import { findEngine, parseWindowsProcess } from "../../../provider/adapters/local/engine-arguments";
 import { parsePulumiCommand } from "../../../provider/model/program/pulumi-command";
 
 const ADDRESS = "127.0.0.1:40001";
@@ -9,7 +9,7 @@ const WRAPPERS = [`volta run node provider.js ${ADDRESS}`, `/bin/sh /opt/pulumi/
 /** `ancestors` holds the command lines from the parent upwards. */
 function commandAmong(ancestors: readonly string[]) {
     const read = (id: number) => ({ parentId: id + 1, argv: (ancestors[id - 1] ?? assert.fail("hidden")).split(" ") });
-    const { name, targets } = parsePulumiCommand(findEngineArguments(1, ADDRESS, read), {});
+    const { name, targets } = parsePulumiCommand(findEngine(1, ADDRESS, read)?.args, {});
     return [name, targets];
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { constants } from "node:buffer";
 import { describe, it } from "mocha";
-import { describeExportFailure } from "../../../provider/adapters/local/stack-state";
+import { describeExportFailure, MAX_STATE_MIB } from "../../../provider/adapters/local/stack-state";
 import { parseStackExport } from "../../../provider/model/program/stack-state";
 
 describe("reading a stack's state", () => {
@@ -27,6 +28,11 @@ describe("reading a stack's state", () => {
     it("tells a new stack from output that is no state", () => {
         assert.deepEqual(parseStackExport('{"deployment":{}}'), { resources: [], pendingCreates: [] });
         assert.ok("unreadable" in parseStackExport("Usage: pulumi"));
+    });
+
+    it("gives up on a state before it outgrows the longest string", () => {
+        assert.ok(MAX_STATE_MIB * 2 ** 20 < constants.MAX_STRING_LENGTH);
+        assert.equal(describeExportFailure({ code: "ERR_CHILD_PROCESS_STDIO_MAXBUFFER" }), "it is larger than 500 MiB");
     });
 
     it("gives the reason of a failure, without the backend's URL", () => {

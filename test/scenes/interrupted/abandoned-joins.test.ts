@@ -1,5 +1,6 @@
 /** A run is killed before Pulumi stores a node that it has joined (safety.md 41). */
 import assert from "node:assert/strict";
+import { RESOURCE_ANNOTATION } from "../../../provider/decide/identity/recorded-nodes";
 import { OPERATION_ANNOTATION } from "../../../provider/lock/records";
 import { differences } from "../../world/engine/convergence";
 import { isCommandStart, isCordon, isEviction, isHostChange, isScript, type Matcher } from "../../world/engine/events";
@@ -9,12 +10,14 @@ import type { Scene, SceneStart } from "../../world/engine/scene";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "../../world/engine/scene-program";
 import type { UpOptions } from "../../world/engine/stack";
 import { describeScenes } from "../../world/engine/describe-scenes";
+import { ApiServers } from "../../world/sim/servers/api-server";
 import { type KubeObject, RESOURCES } from "../../world/sim/model/store";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
 const COMPONENTS: SceneStart = { ...PLAIN, plain: false, plane: { defaults: "v1" } };
 const OFFLINE: SceneStart = { ...PLAIN, all: { preview: "offline" } };
 const NEW_C3 = { cp: "c1 c2 c3=c4" };
+const WITH_C4 = { cp: "c1 c2 c3 c4" };
 const WITH_W3 = { pools: { pool: "w1 w2 w3" } };
 
 /** The node has started, and its join has not finished. */
@@ -46,7 +49,23 @@ async function assertCluster(scene: Scene, hosts = "c1 c2 c3 w1 w2"): Promise<vo
 /** Leaves the lock's record as release 0.11.0 wrote it. */
 function withoutEvidence({ metadata: { annotations = {} } }: KubeObject): void {
     const record = annotations[OPERATION_ANNOTATION] ?? "";
-    annotations[OPERATION_ANNOTATION] = JSON.stringify({ ...(JSON.parse(record) as object), tracksStorage: undefined });
+    annotations[OPERATION_ANNOTATION] = JSON.stringify({ ...(JSON.parse(record) as object), createToken: undefined });
+}
+
+/** Makes the next `count` listings of the Nodes outlast a request's timeout. Returns the function that ends this. */
+function slowDownListings(count: number): () => void {
+    const api = ApiServers.prototype as unknown as {
+        respond: (daemon: unknown, request: { url: string }) => Promise<unknown>;
+    };
+    const { respond } = api;
+    api.respond = async function (daemon, request) {
+        if (/^\/api\/v1\/nodes(\?|$)/.test(request.url) && count-- > 0)
+            await new Promise((resolve) => setTimeout(resolve, 11_000));
+        return respond.call(this, daemon, request);
+    };
+    return () => {
+        api.respond = respond;
+    };
 }
 
 /** Kills a replacement of all controllers once etcd has six voters. */
@@ -84,8 +103,9 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         async play(scene: Scene) {
             await killAtSixVoters(scene, cp);
             assert.equal(await scene.preview(), "");
-            assert.match(scene.log.join("\n"), /the controller c6 .* is not in the program, and will be .* ERASED/);
+            assert.match(scene.log.join("\n"), /^c6: .* is not in the program, and will be .* ERASED/m);
             await scene.up();
+            assert.match(scene.warnings, /^c6: .* ERASED/m);
             await assertCluster(scene, ["c1 c2 c3", ...workersOf(start)].join(" "));
             assert.equal(await scene.preview(), "");
             assert.deepEqual([scene.outcomes, scene.warnings], [[], ""]);
@@ -183,12 +203,94 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         ];
     }),
     {
-        title: "is removed by its record if the pending creates were cleared",
+        title: "stays if the pending creates were cleared, which hides its protection, and leaves as advised",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, WITH_C4);
+            scene.stack.pendingCreates.clear();
+            await scene.up();
+            assert.match(scene.warnings, /^c4: .*had `protect` or `retainOnDelete`.*declare 10\.93\.0\.14 as "c4"/m);
+            assert.deepEqual(scene.erased, []);
+            await scene.up(WITH_C4);
+            await scene.up();
+            await assertCluster(scene);
+        },
+    },
+    {
+        title: "leaves as advised if the pending creates were cleared and its machine is gone",
         start: PLAIN,
         async play(scene) {
             await killAt(scene, isStarted, NEW_C3);
             scene.stack.pendingCreates.clear();
+            scene.sim.getHost("c4").powerOff();
+            await scene.wait(600);
+            assert.equal(await scene.refresh(), "");
+            await scene.up({}, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: "10.93.0.14" } });
+            await scene.up({ cp: "c1 c2 c3=c5" });
+            assert.doesNotMatch(scene.warnings, /c4/);
+            assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c5"]);
+        },
+    },
+    {
+        title: "blocks nothing if the pending creates were cleared before it had reached the cluster",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isScript("install-service"), NEW_C3);
+            scene.stack.pendingCreates.clear();
+            await scene.up({ cp: "c1 c2 c3=c5" });
+            assert.deepEqual([scene.erased, scene.sim.memberNames()], [["c3"], ["c1", "c2", "c5"]]);
+        },
+    },
+    ...["a first create", "the retry of a killed create"].map((name) => ({
+        title: `is not erased if ${name} lost its connection, was stored, and was then released`,
+        start: PLAIN,
+        async play(scene: Scene) {
+            const edit = { ...WITH_W3, per: { w3: { hooks: { afterAdd: ["echo added"] } } } };
+            if (name.includes("retry")) await killAt(scene, isStarted, edit);
+            scene.once(isCommandStart("echo added", "w3"), () => scene.stack.bastion.setBlocked(true));
+            assert.notEqual(await scene.tryUp(edit), "");
+            scene.stack.bastion.setBlocked(false);
+            await scene.wait(300);
+            assert.ok(scene.stack.state.delete("w3"));
             await scene.up();
+            assert.deepEqual(scene.erased, []);
+        },
+    })),
+    {
+        title: "is a warning in every command if only its voter's mark remains, until that is removed as advised",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isLockRelease(scene, "c4"), WITH_C4);
+            scene.stack.pendingCreates.clear();
+            const warning = /^c4: .*but no resource.*as "c4".*`kubectl annotate etcdmember c4 pulumi-mke\/resource-`/gm;
+            for (const command of ["preview", "tryUp", "refresh"] as const) {
+                assert.equal(await scene[command](), "");
+                assert.equal(scene.warnings.match(warning)?.length, 1, command);
+            }
+            assert.equal(await scene.preview(WITH_C4), "");
+            assert.doesNotMatch(scene.warnings, warning);
+            scene.sim.cluster.store.update(RESOURCES.etcdMembers, "c4", ({ metadata: { annotations = {} } }) => {
+                Reflect.deleteProperty(annotations, RESOURCE_ANNOTATION);
+            });
+            await scene.up();
+            assert.deepEqual([scene.warnings, scene.erased], ["", []]);
+            await scene.up(WITH_C4);
+            await scene.up();
+            await assertCluster(scene);
+        },
+    },
+    {
+        title: "fails the run while the cluster is too slow to be checked, and is removed once a read gets through",
+        start: PLAIN,
+        async play(scene) {
+            const cluster = { controllers: ["10.93.0.11", "10.93.0.12", "10.93.0.13"] };
+            await killAt(scene, isStarted, { ...WITH_C4, plane: { cluster } });
+            let restore = slowDownListings(Infinity);
+            assert.match(await scene.tryUp().finally(restore), /nodes/i);
+            assert.match(scene.warnings, /not checked for changes[^]*^c4: .* ERASED/m);
+            restore = slowDownListings(4);
+            await scene.up().finally(restore);
+            assert.doesNotMatch(scene.warnings, /not checked/);
             await assertCluster(scene);
         },
     },
@@ -233,9 +335,9 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         start: PLAIN,
         async play(scene) {
             await killAt(scene, isStarted, WITH_W3);
-            scene.stack.pendingCreates.clear();
             scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w3"] });
             await killAt(scene, isEviction, {});
+            scene.stack.pendingCreates.clear();
             const hooks = { beforeStop: ["false"] };
             scene.sim.getHost("w3").failingScripts.set("run-command", "it failed");
             assert.match(await scene.tryUp({ args: { pool: { hooks } } }), /it failed[^]*the worker w3/);
@@ -345,6 +447,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             const drift = [...scene.stack.state.values()].flatMap(({ outs }) => outs["drift"]);
             assert.match(drift.join("\n"), /^the cluster has the controller c4 [^\n]*$/);
             await scene.up();
+            assert.match(scene.warnings, /^c4: .* ERASED/m);
             await assertCluster(scene);
         },
     },
