@@ -110,10 +110,10 @@ export function identifyJoin(join: UnstoredJoin, facts: Facts): DepartingNode {
 
 /** True if the probed host is the machine that this join claimed. */
 export function hasMarkerOf(
-    { owner, nodeName, token, pendingTokens = [] }: UnstoredJoin,
+    { owner, nodeName, token, pendingTokens = [], mustBeDead }: UnstoredJoin,
     { host, state }: Pick<Facts, "host" | "state">,
 ): boolean {
-    const marker = host && ownershipMarkerOf(host);
+    const marker = mustBeDead ? undefined : host && ownershipMarkerOf(host);
     if (marker?.owner !== owner || marker.nodeName !== nodeName || marker.clusterId !== state.clusterId) return false;
     return token === undefined || [token, ...pendingTokens].includes(marker.token);
 }

@@ -15,6 +15,7 @@ import {
     TOKEN_ANNOTATION,
 } from "../../model/membership/node-identity";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { removeUnreachableCommand } from "../../model/program/intent";
 import { areInSameStack, parseOwner } from "../../model/program/owner";
 import { asString } from "../../model/raw-object";
 import type { UnreadableState } from "../../model/program/stack-state";
@@ -51,6 +52,8 @@ export interface UnstoredJoin extends RunningNode {
     readonly pendingTokens?: readonly string[];
     /** Why it must not be removed, even if the program has dropped it. */
     readonly obstacle?: Obstacle;
+    /** The evidence is too weak for an erasure, but the user permits its removal if it is dead. */
+    readonly mustBeDead?: true;
 }
 
 interface Obstacle {
@@ -63,11 +66,12 @@ export function mayHaveUnstoredJoins(locks: readonly LockTrace[], stored: Stored
     return locks.some(({ record }) => isJoinRecord(record)) || ("nodes" in stored && stored.pendingCreates.length > 0);
 }
 
-/** `stackOwner` is any owner in the stack. */
+/** `stackOwner` is any owner in the stack. `goneHosts` are those in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
 export function findUnstoredJoins(
     running: Running,
     stored: StoredNodes | UnreadableState,
     { stackOwner, clusterId }: { readonly stackOwner: string; readonly clusterId: string | undefined },
+    goneHosts: readonly string[],
 ): UnstoredJoin[] {
     const ownNodes = listRunningNodes(running).filter(({ owner }) => areInSameStack(owner, stackOwner));
     if ("unreadable" in stored) {
@@ -82,8 +86,14 @@ export function findUnstoredJoins(
     );
     return ownNodes
         .filter((node) => node.record !== undefined || stored.pendingCreates.some(({ owner }) => owner === node.owner))
-        .filter((node) => !storedNodes.some((storedNode) => mayBeSameNode(storedNode, node, running)))
-        .flatMap((node) => toUnstoredJoin(withCondition(node, running), stored.pendingCreates) ?? []);
+        .filter(
+            (node) =>
+                !storedNodes.some(
+                    (storedNode) =>
+                        mayBeSameNode(storedNode, node, running) && !hasJoinedAgain(storedNode, node, stored),
+                ),
+        )
+        .flatMap((node) => toUnstoredJoin(withCondition(node, running), stored.pendingCreates, goneHosts) ?? []);
 }
 
 /** The etcd members that have this stack's mark, but no resource. They were released, or Pulumi has lost their creates. */
@@ -112,7 +122,11 @@ function withCondition(node: RunningNode, { nodes, etcdMembers }: Running): Unst
     };
 }
 
-function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): UnstoredJoin | undefined {
+function toUnstoredJoin(
+    node: UnstoredJoin,
+    allCreates: readonly StoredNode[],
+    goneHosts: readonly string[],
+): UnstoredJoin | undefined {
     const { kind, owner, record, token = record?.storedToken } = node;
     const creates = allCreates.filter((create) => create.kind === kind && create.owner === owner);
     const ownCreate = creates.find((create) => token !== undefined && create.token === token);
@@ -125,13 +139,14 @@ function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): 
     const join = { ...node, host: record?.target ?? ownCreate?.host ?? node.host, pendingCreate, pendingTokens };
     const proof = judgeProof(join, ownCreate !== undefined);
     if (proof === "none") return undefined;
-    if (proof !== "sufficient") return { ...join, obstacle: proof };
-    return pendingCreate?.resource?.protect === true ? { ...join, obstacle: PROTECTED } : join;
+    if (proof !== "sufficient" && !haveCommonAddress([join.host], goneHosts)) return { ...join, obstacle: proof };
+    if (pendingCreate?.resource?.protect === true) return { ...join, obstacle: PROTECTED };
+    return proof === "sufficient" ? join : { ...join, mustBeDead: true };
 }
 
 /** Whether the records prove that Pulumi never stored the node. Returns an obstacle if they only suggest it. */
 function judgeProof(
-    { record, isAnnotated, isInCluster, pendingCreate, pendingTokens = [] }: UnstoredJoin,
+    { host, record, isAnnotated, isInCluster, pendingCreate, pendingTokens = [] }: UnstoredJoin,
     hasTokenOfCreate: boolean,
 ): "sufficient" | "none" | Obstacle {
     if (hasTokenOfCreate || record?.isAbandoned === true) return "sufficient";
@@ -143,14 +158,13 @@ function judgeProof(
     // A killed create stays pending even if Pulumi has stored its retry.
     const isOtherCreate = record.createToken !== undefined && !pendingTokens.includes(record.createToken);
     if (pendingCreate !== undefined && !isOtherCreate) return "sufficient";
-    return isInCluster ? WITHOUT_PENDING_CREATE : "none";
+    const advice = `If its machine is gone for good, run \`${removeUnreachableCommand([host])} --refresh\`.`;
+    return isInCluster ? { what: WITHOUT_PENDING_CREATE, advice } : "none";
 }
 
 const PROTECTED = { what: "it was created with `protect`", advice: "" };
-const WITHOUT_PENDING_CREATE = {
-    what: "without its pending create, the state does not show whether the node was released, or had `protect` or `retainOnDelete`",
-    advice: "If its machine is gone, delete a worker's Node; for a controller, follow the advice of `pulumi refresh`.",
-};
+const WITHOUT_PENDING_CREATE =
+    "without its pending create, the state does not show whether the node was released, or had `protect` or `retainOnDelete`";
 const WITHOUT_TOKEN = {
     what: "a pending create of release 0.11.0 or older does not show whether the node was stored later",
     advice: "If you have released the node from the state, run `pulumi refresh --clear-pending-creates`.",
@@ -165,6 +179,14 @@ function mayBeSameNode(stored: StoredNode, node: RunningNode, running: Running):
     const isUpdate = stored.token !== undefined && stored.token === node.record?.storedToken;
     const hasSameName = isSame("nodeName") && (isUpdate || !hasLostName(stored, node.nodeName, running));
     return hasSameName || isSame("token") || isSame("memberId") || isSameHost || isHidden;
+}
+
+/** A killed revert has joined the host of a replaced node again. Pulumi's pending delete would refuse the new node. */
+function hasJoinedAgain({ resource, token }: StoredNode, node: RunningNode, { pendingCreates }: StoredNodes): boolean {
+    if (resource?.isPendingDelete !== true || resource.retainOnDelete || resource.protect) return false;
+    const joinToken = node.record?.createToken ?? node.token ?? token;
+    const isOtherCreate = joinToken !== token && pendingCreates.some((create) => create.token === joinToken);
+    return isOtherCreate || node.record?.isAbandoned === true;
 }
 
 /** A join removes its dead predecessor and may take its name, while the state still has the predecessor. */

@@ -5,8 +5,8 @@
 import { matchesAnyOf } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext, PartialDestroy } from "../../model/drains/handover";
-import type { NodeKind } from "../../model/inputs";
-import { buildNodeUrn, stackOfOwner } from "../../model/program/owner";
+import { type NodeKind, nodeKindOf } from "../../model/inputs";
+import { buildNodeUrn, nodeKey, stackOfOwner } from "../../model/program/owner";
 import { isTargeted, type PulumiCommand } from "../../model/program/pulumi-command";
 import { findSpared, findUnresolvedExclusion } from "../../model/program/selection";
 import type { StoredResource } from "../../model/program/stack-state";
@@ -31,7 +31,7 @@ export function findPartialDestroy(
     const { helperController: helper } = cluster;
     const isOwn = (owner = ""): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
     const deletedNames = new Set(deletedNodes.map(({ nodeName }) => nodeName));
-    const recorded = listRecordedNodes(cluster);
+    const recorded = listRecordedNodes(cluster, resources);
     const others = recorded.filter(({ owner, nodeName }) => owner !== "" && !deletedNames.has(nodeName));
     const stored = resources?.filter(({ outputs }) => outputs["clusterId"] === node.clusterId);
     const whySpared = findSpared(command, resources ?? []);
@@ -87,7 +87,10 @@ export function findPartialDestroy(
     };
 }
 
-function listRecordedNodes(cluster: ClusterFacts): (RecordedNode & { kind: NodeKind; urn: string })[] {
+function listRecordedNodes(
+    cluster: ClusterFacts,
+    resources: readonly StoredResource[] = [],
+): (RecordedNode & { kind: NodeKind; urn: string })[] {
     const { helperController: helper, members } = cluster;
     // Only the marker on its host names the owner of a standalone controller without a Node.
     const controllers = recordedControllers(cluster, [])
@@ -97,10 +100,16 @@ function listRecordedNodes(cluster: ClusterFacts): (RecordedNode & { kind: NodeK
                 ? { ...one, owner: one.owner || (helper.owner ?? "") }
                 : one,
         );
+    // `pulumi stack rename` changes the URNs, but not the stored owners.
+    const urns = new Map(
+        resources
+            .filter(({ outputs }) => "role" in outputs)
+            .map(({ urn, outputs }) => [nodeKey(nodeKindOf(outputs["role"]), outputs["owner"]), urn]),
+    );
     return [
         ...controllers.map((one) => ({ ...one, kind: "controller" as const })),
         ...recordedWorkers(cluster).map((one) => ({ ...one, kind: "worker" as const })),
-    ].map((one) => ({ ...one, urn: buildNodeUrn(one.owner, one.kind) }));
+    ].map((one) => ({ ...one, urn: urns.get(nodeKey(one.kind, one.owner)) ?? buildNodeUrn(one.owner, one.kind) }));
 }
 
 function mayEndCluster({ onLastController, lifecycle }: RawObject): boolean {

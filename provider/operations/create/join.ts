@@ -36,6 +36,7 @@ import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
+import { takeOverRecord } from "../../stages/record-operation";
 import { removeAbandonedFirst } from "../inventory/abandoned-joins";
 import { joinEvidenceOf } from "../inventory/join-evidence";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
@@ -219,6 +220,8 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     Object.assign(node.progress, { hasStartedChanges: true, hostChanged: plan.resumedOperation !== undefined, origin });
     if (origin === "adopted") node.progress.marker.lacking = listLackingAtAdoption({ ...facts, host: plan.host });
     try {
+        // Pulumi stores this create even if it fails, so the record must no longer point to the killed one.
+        if (facts.isNew === true && plan.resumedOperation?.kind === "add") await takeOverRecord(operation);
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));
         // Each create writes a random ownership token to its host. Warn if this stack does not know the host's token.
         const ownershipWarning = unknownTokenWarning(plan, plan.host, [...run.tokens]);

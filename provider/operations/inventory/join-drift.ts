@@ -3,7 +3,7 @@ import { checkOrWarn } from "../../basics/best-effort";
 import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { describeUnstoredJoin, type Running, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
-import { type Drift, otherDrift } from "../../model/drift";
+import { type Drift, carriedDrift } from "../../model/drift";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
@@ -39,7 +39,7 @@ export async function claimUncheckedJoins(run: Run, olds: NodeOutputs): Promise<
     if (olds.status !== "ready") return [];
     for (const create of creates) clustersByCreate.set(create, [...searched(create), olds.clusterId]);
     return creates.map(({ host = "its host" }) =>
-        otherDrift(
+        carriedDrift(
             `the cluster has not been checked for the controller on ${host}, whose join was interrupted before Pulumi stored it`,
         ),
     );
@@ -70,5 +70,5 @@ export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: 
 }
 
 function driftOfJoin(join: UnstoredJoin): Drift {
-    return otherDrift(`the cluster has ${describeUnstoredJoin(join)}`);
+    return carriedDrift(`the cluster has ${describeUnstoredJoin(join)}`);
 }

@@ -1,6 +1,7 @@
 /** Reads, once per run and cluster, the joins that Pulumi never stored, and remembers what the run has done about them. */
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
+import { readEnvList } from "../../basics/env-list";
 import { Queue } from "../../basics/queue";
 import {
     describeStrayVoter,
@@ -20,6 +21,7 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { listLockTraces } from "../../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../../lock/running-update";
 import type { NodeInputs } from "../../model/inputs";
+import { REMOVE_UNREACHABLE_ENV } from "../../model/program/intent";
 import type { UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
@@ -104,7 +106,8 @@ export function readUnstoredJoins(
     const read = async (): Promise<UnstoredJoins> => {
         const stored = await readStoredNodes(run, owner);
         const running = "locks" in source ? source : await readRunning(source, stored, mayRunBesideUpdate && owner);
-        const joins = running && findUnstoredJoins(running, stored, { stackOwner: owner, clusterId });
+        const goneHosts = readEnvList(REMOVE_UNREACHABLE_ENV);
+        const joins = running && findUnstoredJoins(running, stored, { stackOwner: owner, clusterId }, goneHosts);
         const strays = running && "nodes" in stored ? findStrayVoters(running, stored.nodes, owner) : [];
         for (const voter of strays.filter((one) => joins?.some((join) => keyOf(join) === keyOf(one)) !== true))
             if (takeInventory(declaredOf(run), []).standingOfJoin(voter) !== "declared")

@@ -1,6 +1,6 @@
 /** Checks the processes that k0s supervises on a controller (safety.md 39). */
 import { redactComponentMessage } from "../../adapters/k0s/redact-values";
-import { bestEffort } from "../../basics/best-effort";
+import { bestEffort, checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -72,7 +72,13 @@ async function failingProcessError(
  * Before a controller is removed, its successors must still work; they may have joined in an earlier run. If none is
  * known, all controllers that stay take over, and are checked if SSH reaches them.
  */
-export async function requireSuccessorProcesses({ handover, peers, inputs, machineFacts }: Operation): Promise<void> {
+export async function requireSuccessorProcesses({
+    handover,
+    peers,
+    inputs,
+    machineFacts,
+    log,
+}: Operation): Promise<void> {
     // Removing a controller whose own processes fail loses nothing.
     if (machineFacts === undefined || findFailingProcesses(machineFacts).length > 0) return;
     const controllers = peers.listControllers();
@@ -81,7 +87,7 @@ export async function requireSuccessorProcesses({ handover, peers, inputs, machi
     const probes =
         successors.length > 0
             ? successors.map((peer) => peer.open())
-            : controllers.map((peer) => bestEffort(peer.open()));
+            : controllers.map((peer) => checkOrWarn(log, `the processes of ${peer.nodeName}`, peer.open()));
     for (const peer of await Promise.all(probes))
         if (peer !== undefined && findFailingProcesses(peer.hostFacts).length > 0) await waitForProcesses(peer);
 }

@@ -1,5 +1,5 @@
 /** Accounts for the work that MKE's own services do on a controller, before that controller stops or leaves. */
-import { bestEffort } from "../../basics/best-effort";
+import { checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { describeBackupLoss, reportsDefragmentation } from "../../decide/mke/mke-state";
@@ -18,9 +18,13 @@ export const waitForMkeDefragmentation = action(
     async (operation: HostOperation) => {
         const { kind, hostFacts, cluster } = operation;
         if (kind !== "controller" || !hasMke(operation) || hostFacts.status.state !== "responding") return;
-        const config = await bestEffort(cluster.kube.mke.config());
-        if (reportsDefragmentation(config) && (await isDefragmenting(operation)))
-            await waitUntilDefragmented(operation);
+        // If MKE's version cannot be read, the host is asked anyway.
+        const reports = await checkOrWarn(
+            operation.log,
+            "MKE's version",
+            cluster.kube.mke.config().then(reportsDefragmentation),
+        );
+        if (reports !== false && (await isDefragmenting(operation))) await waitUntilDefragmented(operation);
     },
     () => [],
 );
@@ -53,6 +57,7 @@ async function isDefragmenting({ target, log }: HostOperation): Promise<boolean>
 }
 
 export async function warnOfScheduledBackups({ cluster, inputs, log }: Operation): Promise<void> {
-    const { backupSchedule } = (await bestEffort(cluster.kube.mke.config())) ?? {};
+    const { backupSchedule } =
+        (await checkOrWarn(log, "whether this host holds MKE's backups", cluster.kube.mke.config())) ?? {};
     if (backupSchedule !== undefined) log.warn(describeBackupLoss(inputs.host, backupSchedule));
 }

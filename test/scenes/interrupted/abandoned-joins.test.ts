@@ -222,10 +222,15 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         async play(scene) {
             await killAt(scene, isStarted, NEW_C3);
             scene.stack.pendingCreates.clear();
+            const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: "10.93.0.14" } };
+            await scene.up();
+            assert.match(scene.warnings, /`PULUMI_MKE_REMOVE_UNREACHABLE=10\.93\.0\.14 pulumi up --refresh`/);
+            assert.match(await scene.tryUp({}, options), /the controller c4/);
+            assert.deepEqual([scene.erased, scene.sim.members().length], [[], 4]);
             scene.sim.getHost("c4").powerOff();
-            await scene.wait(600);
-            assert.equal(await scene.refresh(), "");
-            await scene.up({}, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: "10.93.0.14" } });
+            await scene.wait(900);
+            assert.equal(await scene.refresh(options), "");
+            await scene.up({}, options);
             await scene.up({ cp: "c1 c2 c3=c5" });
             assert.doesNotMatch(scene.warnings, /c4/);
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c5"]);
@@ -287,6 +292,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             await killAt(scene, isStarted, { ...WITH_C4, plane: { cluster } });
             let restore = slowDownListings(Infinity);
             assert.match(await scene.tryUp().finally(restore), /nodes/i);
+            assert.match(scene.log.join("\n"), /has not been checked .* Effect: .*without a restart/);
             assert.match(scene.warnings, /not checked for changes[^]*^c4: .* ERASED/m);
             restore = slowDownListings(4);
             await scene.up().finally(restore);
