@@ -133,5 +133,7 @@ async function refreshNode(
     }
     const outs = isUnreachable ? olds : props;
     const drift = effects.length > 0 ? effects.map((effect) => effect.drift) : [INTERRUPTED_DRIFT];
-    return pickObservedOutputs(outs.drift.length > 0 ? outs : withDrift(outs, "degraded", drift));
+    return pickObservedOutputs(
+        outs.drift.length > 0 ? outs : withDrift(outs, "degraded", drift, isUnreachable ? undefined : "none"),
+    );
 }
