@@ -42,7 +42,7 @@ import {
     RETAINED_EFFECT,
     type ReplacementOrder,
 } from "./effects";
-import { describeDroppedCreates } from "./pending-creates";
+import { announceDroppedCreates } from "../operations/inventory/dropped-creates";
 import type { PlannedChange } from "./planned-change";
 import { recallPreviousControllers } from "./previous-controllers";
 import {
@@ -82,7 +82,6 @@ class ChangeReview {
      * `owner`, the input that holds the resource's stack and name.
      */
     private readonly deleteFirstOwners = new Map<string | undefined, Set<string>>();
-    private readonly droppedCreates = new Set<string>();
     private hasWarnedOfWaiver = false;
 
     constructor(private readonly run: Run) {
@@ -103,7 +102,8 @@ class ChangeReview {
                 this.redirects.addDeparting({ host: change.host, ...change.storedOutputs });
             await this.runLivePreview(change, inputs);
         }
-        await this.warnOfDroppedCreates(inputs);
+        if (this.intentOf(inputs) !== undefined && !previewsLive(inputs))
+            await announceDroppedCreates(this.run, String(inputs["owner"]));
         const cascade = this.cascadeDeletes.get(key);
         // Validate a cascade only in a preview. In `pulumi up`, the old node has already been deleted by now.
         if (cascade !== undefined && this.intentOf(inputs)?.phase === "preview") {
@@ -121,14 +121,6 @@ class ChangeReview {
     notesForLaterRuns(inputs: RawObject): RawObject {
         const departing = MANIFEST_INPUT in inputs ? this.hostListReview.unlistedOwners : [];
         return departing.length > 0 ? { [DEPARTING_INPUT]: departing } : {};
-    }
-
-    private async warnOfDroppedCreates(inputs: RawObject): Promise<void> {
-        if (this.intentOf(inputs)?.phase !== "preview" || previewsLive(inputs)) return;
-        for (const warning of await describeDroppedCreates(this.run, String(inputs["owner"]))) {
-            if (!this.droppedCreates.has(warning)) logOf(inputs).warn(warning);
-            this.droppedCreates.add(warning);
-        }
     }
 
     /** Not an error, because the stored inputs that Pulumi passes back under `ignoreChanges` have both values too. */
