@@ -448,7 +448,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         async play(scene) {
             await killAt(scene, isStarted, NEW_C3);
             assert.equal(await scene.preview(), "");
-            assert.match(scene.warnings, /killed while it created "c3" on 10\.93\.0\.14.* ERASED/);
+            assert.match(scene.warnings, /^10\.93\.0\.14: .*killed while it created "c3".* ERASED/m);
             assert.equal(await scene.refresh(), "");
             const drift = [...scene.stack.state.values()].flatMap(({ outs }) => outs["drift"]);
             assert.match(drift.join("\n"), /^the cluster has the controller c4 [^\n]*$/);
