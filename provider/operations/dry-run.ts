@@ -275,7 +275,6 @@ async function runPlanChecks(
                 inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs,
                 valueChanges: plan.repair.values,
             };
-            round.session.run.outputs.controllers.expectRestore(cluster.helperController.clusterId, plan.repair.values);
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }

@@ -32,6 +32,7 @@ import {
 } from "../stages/checks/setting-effects";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
+import { requireNoFixedEdit } from "../stages/files/edited-config";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
@@ -180,6 +181,16 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             if (reconfigure.value?.config !== undefined) resolved.push("config-invalid");
             if (upgrade && upgrade.to === operation.hostFacts.nextStart?.version) resolved.push("other-version");
             return () => requireStartable(operation, { knownVersions, resolved });
+        },
+    },
+    {
+        name: "manual edits of k0s.yaml",
+        requiredAccess: "host",
+        steps: (operation, context) => {
+            const { sequence, repair, reconfigure } = withComparedSettings(operation, context);
+            if (!isNodeWorking(repair) || !causesDisruption(sequence, "restart")) return false;
+            const written = reconfigure.value?.config && operation.inputs.k0sConfig;
+            return () => requireNoFixedEdit(operation, written, commandDeadline());
         },
     },
     {

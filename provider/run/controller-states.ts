@@ -3,12 +3,10 @@
  * passes an operation only its own resource, but a setting that c3's restart brings into effect may have to be undone on
  * c1 (safety.md 39).
  */
-import { changeOf } from "../model/settings/changes";
-import { formatPath } from "../model/settings/config-fields";
-import type { ValueChanges } from "../model/settings/declared-values";
 import type { DiffResult } from "../state/diff";
 import type { NodeOutputs, WorkerSettingsRevision } from "../state/outputs";
-import { latestRevision, nextRevision } from "../state/worker-settings";
+import { latestRevision } from "../state/worker-settings";
+import { EarlyWorkers } from "./early-workers";
 
 export interface ControllerState {
     readonly outs: NodeOutputs;
@@ -21,6 +19,7 @@ export interface ControllerState {
 }
 
 export class ControllerStates {
+    readonly earlyWorkers = new EarlyWorkers();
     private readonly byOwner = new Map<unknown, ControllerState>();
 
     /** By cluster ID. A preview runs no update, so it records what the updates would store. */
@@ -34,17 +33,12 @@ export class ControllerStates {
     }
 
     recordApplied(outs: NodeOutputs, previousOuts?: NodeOutputs, { defersCutOff = false } = {}): void {
+        this.earlyWorkers.recordApplied(outs);
         if (outs.role !== "worker") this.byOwner.set(outs.owner, { outs, previousOuts, defersCutOff });
     }
 
     predictRevision(clusterId: string | undefined, revision: WorkerSettingsRevision | undefined): void {
         this.predictions.set(clusterId, revision);
-    }
-
-    /** Tells the workers' `diff` which manual changes a controller's update undoes. */
-    expectRestore(clusterId: string | undefined, values: ValueChanges | undefined): void {
-        const changes = (values?.restoredFields ?? []).map(({ path }) => changeOf(formatPath(path)));
-        this.predictRevision(clusterId, nextRevision(this.revisionOf(clusterId), changes));
     }
 
     /** The revision of the worker settings that the cluster's workers must have. */

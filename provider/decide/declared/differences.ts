@@ -10,7 +10,7 @@ import { allFlagValues, changedFlagNames, flagNames } from "../../model/machine/
 import { environmentHash } from "../../model/options/environment";
 import { desiredSha256 } from "../../model/options/files";
 import { type Field, formatPath, listFields, readField } from "../../model/settings/config-fields";
-import { describeFieldDrift } from "../../model/settings/declared-values";
+import { describeFieldDrift, listDriftedFields } from "../../model/settings/declared-values";
 import { findSettingRow } from "../../model/settings/table";
 import { settingsOf } from "../host/applied-inputs";
 import { missingFlags } from "../host/flag-drift";
@@ -38,6 +38,7 @@ export interface Difference {
     readonly field?: DifferingField;
 }
 
+export const WORKERS_OBSTACLE = "restoring it restarts other nodes, so run `pulumi up --refresh`";
 const MKE_OBSTACLE = "on MKE, `mkectl apply` writes it too";
 
 /** `previous` holds the inputs of the last successful run. */
@@ -49,7 +50,8 @@ export function listSettingDifferences(facts: NodeFacts, previous: NodeInputs): 
         ...fields.map((field): Difference => {
             const name = formatPath(field.path);
             const message = describeFieldDrift(name, field.source);
-            return { kind: "field", name, message, obstacle: field.risk && riskObstacle(field.risk), field };
+            const obstacle = field.risk ? riskObstacle(field.risk) : findWorkersObstacle(facts, name);
+            return { kind: "field", name, message, obstacle, field };
         }),
         ...listFlagDifferences(facts, previous),
         ...listVariableDifferences(facts, previous),
@@ -81,6 +83,12 @@ export function listFileDifferences(facts: NodeFacts, previous: NodeInputs): Dif
         ...foreignPaths.map((path) => describe("file", path, "pulumi-mke did not create it")),
         ...(areKeysEdited ? [describe("key-file", keyPath, riskObstacle(ENCRYPTION_RISK))] : []),
     ];
+}
+
+/** Only stored drift makes a run announce that the workers restart. A refresh announces nothing, and stores that drift. */
+function findWorkersObstacle({ run, state }: NodeFacts, name: string): string | undefined {
+    const isUnannounced = run.announced !== undefined && !listDriftedFields(state.drift ?? []).includes(name);
+    return isUnannounced && findSettingRow(name)?.effect === "workers" ? WORKERS_OBSTACLE : undefined;
 }
 
 function riskObstacle(risk: string): string {

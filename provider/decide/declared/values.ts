@@ -5,7 +5,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { readReplacedValues } from "../../model/settings/config-edit";
 import { formatPath } from "../../model/settings/config-fields";
 import type { ValueDrift } from "../../model/settings/declared-values";
-import { findSettingRow, isReadAtStart } from "../../model/settings/table";
+import { isReadAtStart } from "../../model/settings/table";
 import { differingNames, settingsOf } from "../host/applied-inputs";
 import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
@@ -21,6 +21,7 @@ import {
     listFileDifferences,
     listSettingDifferences,
     settledFields,
+    WORKERS_OBSTACLE,
 } from "./differences";
 
 /**
@@ -62,7 +63,8 @@ export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRest
     const isEdit = mayRestart && differingNames(deepPrintable(settingsOf(previous)), settingsOf(inputs)).length > 0;
     const outcomeOf = (difference: Difference): Outcome => {
         const row = OUTCOMES[classify(facts, difference, restartObstacle)];
-        if (!mayRestart && needsAnnouncement(facts, difference)) return row.unannounced;
+        if (difference.obstacle === WORKERS_OBSTACLE || (!mayRestart && needsRestart(difference)))
+            return row.unannounced;
         return isEdit && difference.field?.source === "k0s.yaml" ? row.edit : row.repair;
     };
     const decided = differences.map((difference) => ({ ...difference, outcome: outcomeOf(difference) }));
@@ -100,10 +102,8 @@ function classify(facts: NodeFacts, difference: Difference, restartObstacle?: st
     return restartObstacle === undefined ? "restorable" : "blocked";
 }
 
-/** A field of the ClusterConfig object may restart the workers instead, which the preview shows if the drift is stored. */
-function needsAnnouncement({ state }: NodeFacts, { name, message, field }: Difference): boolean {
-    if (field?.source !== "the ClusterConfig object" || isReadAtStart(name)) return true;
-    return findSettingRow(name)?.effect === "workers" && !(state.drift ?? []).some((old) => old.message === message);
+function needsRestart({ name, field }: Difference): boolean {
+    return field?.source !== "the ClusterConfig object" || isReadAtStart(name);
 }
 
 function namesOf(differences: readonly Difference[]): string[] {

@@ -125,7 +125,7 @@ function classify(name: string, before: unknown, after: unknown): SettingChange 
     return changeOf(name, direction);
 }
 
-export function changeOf(name: string, direction?: SettingRow["when"]): SettingChange {
+function changeOf(name: string, direction?: SettingRow["when"]): SettingChange {
     // A setting of a later k0s release may act anywhere.
     const { effect = "cluster", note, cutsOffWorkers, mayWiden } = findSettingRow(name, direction) ?? {};
     return { name, effect, ...omitUndefined({ note, cutsOffWorkers, mayWiden }) };

@@ -7,7 +7,7 @@ import { RefusedError } from "../../basics/errors";
 import { listUpdateChanges } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
-import { recoveryCommand } from "../../model/program/preview-mode";
+import { previewsLive, recoveryCommand } from "../../model/program/preview-mode";
 import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind, nextRevision } from "../../state/worker-settings";
@@ -20,9 +20,12 @@ export function revisionAfterUpdate(
     revision = olds.workerSettings,
 ): WorkerSettingsRevision | undefined {
     if (outs.role !== "worker") {
-        // The update may have restored a field that no refresh had found.
-        const latest = run.outputs.controllers.revisionOf(olds.clusterId) ?? revision;
-        return nextRevision(latest, listUpdateChanges(olds, newInputs));
+        const { controllers } = run.outputs;
+        const next = nextRevision(revision, listUpdateChanges(olds, newInputs));
+        if (!controllers.earlyWorkers.hasAny(olds.clusterId) || !previewsLive({ ...newInputs })) return next;
+        // Pulumi stores no revision for an early worker. After a kill, the live preview finds the mark on its Node instead.
+        controllers.predictRevision(olds.clusterId, next);
+        return olds.workerSettings;
     }
     const isDeferred = hasDrift(outs.drift, "update-deferred", "maintenance-pending") || needsUpgrade(outs, newInputs);
     if (isDeferred && isBehind(olds, revision)) throw deferredError(olds, olds.nodeName);
@@ -47,7 +50,7 @@ export function requireNoDeferredCutOff(controllers: readonly ControllerState[],
     if (deferred !== undefined) throw deferredError(worker ?? deferred, deferred.nodeName);
 }
 
-function deferredError(node: NodeOutputs, deferredNode: string): RefusedError {
+export function deferredError(node: NodeOutputs, deferredNode: string): RefusedError {
     return new RefusedError({
         stage: "waiting for its turn",
         host: node.host,

@@ -6,28 +6,56 @@ import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edit
 import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { FileFindings } from "../../model/machine/next-start";
+import { ALLOW_SETTINGS_ENV, isBelowAny } from "../../model/settings/table";
 import type { HostOperation } from "../operation";
+import { hostRefusal } from "../refusal";
 import type { RunningNode } from "./files-in-use";
 
 /** For `pulumi refresh`: the fixed settings that were edited in k0s.yaml since k0s started. */
 export async function inspectEditedConfig(
-    { target, hostFacts, inputs, currentConfig }: RunningNode & Pick<HostOperation, "inputs">,
+    node: RunningNode & Pick<HostOperation, "inputs">,
     deadline: Deadline,
 ): Promise<FileFindings | undefined> {
-    // A change of settings rewrites the file before it restarts k0s.
-    if (hostFacts.nextStart?.isConfigNewer !== true || ownershipMarkerOf(hostFacts)?.operation !== undefined)
-        return undefined;
-    const args = hostFacts.units.controller?.args ?? [];
-    const path = configPathOf(args);
-    const file = currentConfig ?? (await tryReadYaml(target, path, deadline));
-    const runtime = await tryReadYaml(target, RUNTIME_CONFIG, deadline);
-    const running = (runtime as RuntimeConfig | undefined)?.spec?.nodeConfig;
-    const names = findPendingFixedEdits({ file, running, declared: inputs.k0sConfig }, args);
+    const path = configPathOf(node.hostFacts.units.controller?.args ?? []);
+    const names = await listFixedEdits(node, node.inputs.k0sConfig, deadline);
     if (names.length === 0) return undefined;
     return {
         warning: `${path} was edited, and the next start of k0s may break the cluster. Restore ${names.join(", ")} from ${RUNTIME_CONFIG}`,
-        failures: names.map((name) => ({ path, what: `${name} in k0s.yaml differs from the running k0s` })),
+        failures: names.map((name) => ({ path, what: describeEdit(name) })),
     };
+}
+
+/** Refuses a restart that would apply such an edit. `written` has the fields that the update writes, with their own checks. */
+export async function requireNoFixedEdit(
+    operation: HostOperation,
+    written: unknown,
+    deadline: Deadline,
+): Promise<void> {
+    const names = await listFixedEdits(operation, written, deadline);
+    if (names.every((name) => isBelowAny(name, operation.permittedSettings))) return;
+    throw hostRefusal(operation, {
+        stage: "checking the next start of k0s",
+        what: `k0s would not come back as it was: ${names.map(describeEdit).join("; ")}`,
+        advice: `Restore the value from ${RUNTIME_CONFIG}. For a planned migration, run \`${ALLOW_SETTINGS_ENV}=${names.join(",")} pulumi up\`.`,
+        topic: "k0s-settings",
+    });
+}
+
+function describeEdit(name: string): string {
+    return `${name} in k0s.yaml differs from the running k0s`;
+}
+
+async function listFixedEdits(
+    { target, hostFacts, currentConfig }: RunningNode,
+    declared: unknown,
+    deadline: Deadline,
+): Promise<string[]> {
+    // A change of settings rewrites the file before it restarts k0s.
+    if (hostFacts.nextStart?.isConfigNewer !== true || ownershipMarkerOf(hostFacts)?.operation !== undefined) return [];
+    const args = hostFacts.units.controller?.args ?? [];
+    const file = currentConfig ?? (await tryReadYaml(target, configPathOf(args), deadline));
+    const runtime = (await tryReadYaml(target, RUNTIME_CONFIG, deadline)) as RuntimeConfig | undefined;
+    return findPendingFixedEdits({ file, running: runtime?.spec?.nodeConfig, declared }, args);
 }
 
 /**

@@ -5,6 +5,7 @@ import { LOCAL_BALANCER_ENABLED } from "../../../provider/model/settings/table";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { serviceActionOf } from "../../world/engine/events";
 import { ran, type Scene } from "../../world/engine/scene";
+import type { SceneProgram } from "../../world/engine/scene-program";
 import { clusterFaults, K0S_YAML, storedDrift, withSpec } from "../../world/engine/settings";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { Manifests } from "../../world/sim/k0s/manifests";
@@ -17,6 +18,7 @@ const GIB = 2 ** 30;
 const PAIR = { plain: true, cp: "c1", pools: { pool: "w1" } } as const;
 const maintenance = { id: "1", commands: ["apk upgrade"], reboot: "always" } as const;
 const quota = (bytes: number) => ({ storage: { etcd: { extraArgs: { "quota-backend-bytes": String(bytes) } } } });
+const balancing = (enabled: boolean) => ({ network: { nodeLocalLoadBalancing: { enabled } } });
 const versionOn = ({ sim }: Scene, name: string) => sim.getHost(name).units.daemon?.config.version;
 const countRestarts = ({ sim }: Scene) => sim.events.filter((event) => serviceActionOf(event) === "restart").length;
 
@@ -24,6 +26,15 @@ async function restart(scene: Scene, name: string): Promise<void> {
     scene.sim.getHost(name).stopService();
     scene.sim.getHost(name).startService();
     await scene.wait(60);
+}
+
+async function assertWorkersFollow(scene: Scene, manifests: Manifests, program: Partial<SceneProgram>): Promise<void> {
+    assert.equal(await scene.preview(program), "");
+    assert.match(scene.log.join("\n"), /a setting that workers load.*k0s restarts/);
+    await scene.up(program);
+    assert.deepEqual(clusterFaults(scene, manifests), []);
+    assert.equal(await scene.preview(program), "");
+    assert.deepEqual(scene.outcomes, []);
 }
 
 function install({ sim }: Scene, name: string, version: string): void {
@@ -82,25 +93,48 @@ describeScenes("a repair with the checks of an edit", __filename, [
             );
         },
     },
-    ...["a refresh", "another edit"].map((cause): SceneCase => ({
-        title: `workers follow in the same run if ${cause} restores node-local load balancing`,
-        start: PAIR,
+    ...Object.entries({ "plain workers": PAIR, pools: { cp: "c1", pools: PAIR.pools } }).map(
+        ([workers, start]): SceneCase => ({
+            title: `${workers} follow in the run that restores node-local load balancing, which needs a refresh`,
+            start,
+            async play(scene) {
+                const manifests = new Manifests(scene.sim.cluster);
+                await scene.up(withSpec(balancing(true)));
+                editConfig(scene.sim.getHost("c1"), LOCAL_BALANCER_ENABLED, false);
+                for (const name of ["c1", "w1"]) await restart(scene, name);
+                const program = withSpec({ ...balancing(true), ...quota(4 * GIB) });
+                await scene.up(program);
+                assert.match(scene.warnings, /restoring it restarts other nodes, so run `pulumi up --refresh`/);
+                await scene.refresh();
+                await assertWorkersFollow(scene, manifests, program);
+            },
+        }),
+    ),
+    {
+        title: "plain workers follow in the run that disables or enables node-local load balancing, or in its retry",
+        start: { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" } },
         async play(scene) {
             const manifests = new Manifests(scene.sim.cluster);
-            const spec = { network: { nodeLocalLoadBalancing: { enabled: true } } };
-            await scene.up(withSpec(spec));
-            editConfig(scene.sim.getHost("c1"), LOCAL_BALANCER_ENABLED, false);
-            for (const name of ["c1", "w1"]) await restart(scene, name);
-            if (cause === "a refresh") await scene.refresh();
-            const program = withSpec(cause === "a refresh" ? spec : { ...spec, ...quota(4 * GIB) });
-            assert.equal(await scene.preview(program), "");
-            assert.match(scene.log.join("\n"), /changed a setting that workers load.*k0s restarts/);
-            await scene.up(program);
+            await assertWorkersFollow(scene, manifests, withSpec(balancing(false)));
+            scene.once((event) => event.host === "w1" && serviceActionOf(event) === "restart", scene.kill);
+            await scene.tryUp(withSpec(balancing(true)));
+            await scene.up(withSpec(balancing(true)));
             assert.deepEqual(clusterFaults(scene, manifests), []);
-            assert.equal(await scene.preview(program), "");
-            assert.deepEqual(scene.outcomes, []);
         },
-    })),
+    },
+    {
+        title: "a restart that would apply a manual edit of a fixed setting is refused, also in the preview",
+        start: { plain: true, cp: "c1" },
+        async play(scene) {
+            const undo = editConfig(scene.sim.getHost("c1"), "spec.api.port", 7443);
+            const program = { plane: { restartTriggers: ["1"] } };
+            for (const errors of [await scene.preview(program), await scene.tryUp(program)])
+                assert.match(errors, /spec\.api\.port in k0s\.yaml differs from the running k0s/);
+            assert.equal(countRestarts(scene), 0);
+            undo();
+            await scene.up(program);
+        },
+    },
     {
         title: "a node that an older release adopted and restarted keeps a value that it never had",
         start: { cp: "c1" },
