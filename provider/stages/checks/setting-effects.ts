@@ -4,7 +4,7 @@ import { apiAccessOf, externalHostOf, externalServerOf } from "../../adapters/k0
 import { configForJoiner } from "../../adapters/k0s/config";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
-import { bestEffort } from "../../basics/best-effort";
+import { checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -157,7 +157,12 @@ export async function requireNoRevertedPeer(operation: HostOperation): Promise<v
                 previousInputs === undefined && compareSettingValues(inputs, operation.inputs).length === 0,
         );
     for (const peer of skipped) {
-        const { hostFacts } = (await bestEffort(peer.open())) ?? {};
+        const { hostFacts } =
+            (await checkOrWarn(
+                operation.log,
+                `whether ${peer.nodeName} has rolled these settings back`,
+                peer.open(),
+            )) ?? {};
         if (hostFacts === undefined || ownershipMarkerOf(hostFacts)?.operation?.isReverted !== true) continue;
         throw new CommandError({
             stage: "checking the other controllers",

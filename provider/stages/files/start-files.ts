@@ -1,4 +1,4 @@
-import { bestEffort } from "../../basics/best-effort";
+import { checkOrWarn } from "../../basics/best-effort";
 import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 import { inspectDropIns } from "./drop-ins";
@@ -17,7 +17,9 @@ export async function inspectStartFiles(
         inspectProfileFiles,
         inspectDropIns,
     ]) {
-        const { warning, failures = [] } = (await bestEffort(inspect(node, commandDeadline()))) ?? {};
+        const { warning, failures = [] } =
+            (await checkOrWarn(node.log, "the files that k0s reads at its start", inspect(node, commandDeadline()))) ??
+            {};
         if (warning !== undefined) node.log.warn(warning);
         // A file that pulumi-mke wrote is compared with `files`, and an update restores it.
         const foreign = failures.filter(({ path }) => node.hostFacts.marker?.files?.[path] === undefined);

@@ -1,4 +1,4 @@
-import { bestEffort } from "../../basics/best-effort";
+import { checkOrWarn } from "../../basics/best-effort";
 import { isPackageUpgrade, knownVersionsOf, versionsOfResumedJoin } from "../../decide/host/known-versions";
 import { findStartProblems, preventsStart } from "../../decide/host/next-start";
 import { START_FAULTS, type StartProblem } from "../../model/machine/next-start";
@@ -44,8 +44,8 @@ export async function requireStillStartable(node: Node): Promise<void> {
 }
 
 /** For the restart of a rollback or of an unfinished join. These repair the other faults, and must not fail on a probe. */
-export async function requireSameVersion(node: Node): Promise<void> {
-    const hostFacts = await bestEffort(reprobe(node));
+export async function requireSameVersion(node: Node & Pick<HostContext, "log">): Promise<void> {
+    const hostFacts = await checkOrWarn(node.log, "which k0s version will start", reprobe(node));
     if (hostFacts === undefined) return;
     requireStartable({ ...node, hostFacts }, { knownVersions: versionsBeforeStop(node), resolved: START_FAULTS });
 }

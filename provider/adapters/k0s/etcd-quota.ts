@@ -1,1 +1,0 @@
-export { etcdQuotaOf } from "../../model/settings/etcd-quota";
