@@ -39,18 +39,27 @@ export class ApiWriter {
         private readonly servers: () => readonly Machine[],
         private readonly pauseMs: number,
         private readonly timeoutMs: number,
+        private readonly options: { readonly user: string; readonly paddingBytes: number },
     ) {
         this.running = this.run();
     }
 
     /**
      * Starts writing with the admin kubeconfig of the controller `admin`. Without `keepAlive`, each write opens a new
-     * connection. With `servername`, certificates must be valid for that name instead of the server's address.
+     * connection. With `servername`, certificates must be valid for that name instead of the server's address. `user` is
+     * impersonated.
      */
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],
-        { pauseMs = 50, keepAlive = true, servername = "", timeoutMs = REQUEST_TIMEOUT_MS } = {},
+        {
+            pauseMs = 50,
+            keepAlive = true,
+            servername = "",
+            timeoutMs = REQUEST_TIMEOUT_MS,
+            user = "",
+            paddingBytes = 0,
+        } = {},
     ): Promise<ApiWriter> {
         const { clusters, users } = parse(await runOn(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
@@ -61,7 +70,7 @@ export class ApiWriter {
             cert: decode(users[0].user["client-certificate-data"]),
             key: decode(users[0].user["client-key-data"]),
         });
-        return new ApiWriter(agent, servers, pauseMs, timeoutMs);
+        return new ApiWriter(agent, servers, pauseMs, timeoutMs, { user, paddingBytes });
     }
 
     get stats(): WriteStats {
@@ -103,7 +112,7 @@ export class ApiWriter {
         // Each failure moves on to the next server.
         const server = servers[this.failures % servers.length];
         if (server === undefined) return false;
-        const patch = { data: { count: String(this.writes) } };
+        const patch = { data: { count: String(performance.now()).padEnd(this.options.paddingBytes) } };
         const status = await this.send(server, "PATCH", `${CONFIG_MAPS_PATH}/${CONFIG_MAP_NAME}`, patch);
         if (status !== 404) return status === 200;
         return (await this.send(server, "POST", CONFIG_MAPS_PATH, { metadata: { name: CONFIG_MAP_NAME } })) === 201;
@@ -111,7 +120,10 @@ export class ApiWriter {
 
     /** Returns the HTTP status, or undefined if there was no complete response. */
     private send({ address }: Machine, method: string, path: string, body: object): Promise<number | undefined> {
-        const headers = { "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json" };
+        const headers = {
+            "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json",
+            ...(this.options.user !== "" && { "impersonate-user": this.options.user }),
+        };
         const options = { host: address, port: 6443, path, method, headers, agent: this.agent };
         return new Promise((resolve) => {
             const outgoing = request({ ...options, signal: AbortSignal.timeout(this.timeoutMs) }, (response) => {
