@@ -253,7 +253,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
         .map(({ release }) => ` Also after a revert, ${describeKeptRelease(release)}.`);
     if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(` ${ENCRYPTION_STAYS}`);
     return harm.withAddedAdvice(
-        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice} ${waiver}`,
+        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice}${watch?.isRestored ? "" : ` ${waiver}`}`,
     );
 }
 

@@ -16,6 +16,8 @@ export interface RestorePoint {
     readonly marker: Pick<HostMarker, "applied" | "flags" | "environment">;
     /** The addresses of the other etcd members. */
     readonly peers: readonly string[];
+    /** The test write failed like this before the change, for example because of an admission policy. */
+    readonly tolerated?: WriteFailure["kind"];
     readonly hadSpaceAlarm: boolean;
     readonly databaseBytes: number;
 }

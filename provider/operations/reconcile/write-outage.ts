@@ -121,6 +121,9 @@ async function restoreIfFailing(
     // Without its database, k0s would start a new cluster (safety.md 13). No setting stops a service.
     const mayRestart = hostFacts.data.etcdDatabase && hostFacts.units.controller?.activeState !== "inactive";
     if (point?.host !== host.inputs.host || !mayRestart) return undefined;
+    // If a controller has joined or left since, writes have worked with the change.
+    const { members } = (cluster && (await bestEffort(cluster.etcd.members()))) ?? {};
+    if (members !== undefined && members.length !== point.peers.length + 1) return undefined;
     host.progress.writeWatch = { point, isRestored: false, failures: [] };
     const outage = await requireWrites(host).catch((error: unknown) => error);
     if (!(outage instanceof CommandError)) return undefined;

@@ -8,7 +8,7 @@ import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { connectKube } from "../../adapters/kube/client";
 import { KubeError } from "../../adapters/kube/errors";
 import { Deadline, waitFor } from "../../basics/deadline";
-import { ApiError, CommandError, MkeError } from "../../basics/errors";
+import { CommandError, MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
 import { isHarmlessStop, isWriteOutage } from "../../decide/settings/write-outage";
 import type { WriteFailure } from "../../model/settings/restore-point";
@@ -29,7 +29,20 @@ const PADDING = " ".repeat(32 * 1024);
 /** No key has this revision. etcd checks a transaction's size and its quota before the condition. */
 const NEVER = { content: "", revision: "1" };
 
-export async function tryWrite(controller: Controller, { disarms = false } = {}): Promise<WriteFailure | undefined> {
+/** etcd also has transient errors whose codes look permanent, such as "raft proposal dropped". */
+const ETCD_REJECTION = /space exceeded|too large|too many operations/;
+const BUSY_STATUSES = [429, 503];
+
+/** Call before the change, which is not to blame for what the controller rejects already. */
+export async function findRejection(controller: Controller): Promise<WriteFailure["kind"] | undefined> {
+    const failure = await tryWrite(controller);
+    if (!failure?.kind.endsWith("rejects")) return undefined;
+    const reason = redactComponentMessage(failure.reason, controller.inputs);
+    controller.log.warn(`writes are only partly checked after the change, because this already fails: ${reason}`);
+    return failure.kind;
+}
+
+async function tryWrite(controller: Controller, { disarms = false } = {}): Promise<WriteFailure | undefined> {
     const { target, inputs, log } = controller;
     const deadline = Deadline.after(3 * TIMEOUT);
     let server: "etcd" | "api" = "etcd";
@@ -51,7 +64,8 @@ export async function tryWrite(controller: Controller, { disarms = false } = {})
         return undefined;
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
-        const rejects = error instanceof KubeError || (error instanceof ApiError && !error.retryable);
+        const rejects =
+            error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
         return { kind: `${server}-${rejects ? "rejects" : "down"}`, reason: error.details.what, at: performance.now() };
     }
 }
@@ -68,7 +82,8 @@ export async function checkWrites(
     if (watch === undefined) return undefined;
     const pause = performance.now() - (watch.failures.at(-1)?.at ?? watch.succeededAt ?? -Infinity);
     if (pause >= interval) {
-        const failure = await tryWrite(controller, { disarms: watch.isRestored && !watch.point.hadSpaceAlarm });
+        const result = await tryWrite(controller, { disarms: watch.isRestored && !watch.point.hadSpaceAlarm });
+        const failure = result?.kind === watch.point.tolerated ? undefined : result;
         watch.failures = failure === undefined ? [] : [...(pause > MAX_GAP ? [] : watch.failures), failure];
         if (failure === undefined) watch.succeededAt = performance.now();
         if (failure === undefined || failure.kind.endsWith("rejects")) watch.hasServed = true;

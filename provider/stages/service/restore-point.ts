@@ -14,7 +14,7 @@ import { isImageBundle } from "../../model/machine/image-bundles";
 import { parseJsonObject } from "../../model/raw-object";
 import { RESTORE_POINT_PATH, type RestorePoint, type SavedFile } from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
-import { tryWrite } from "../health/writes";
+import { findRejection } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { currentMarker, recordedFiles, recordManagedFiles, updateMarker, writeHostMarker } from "../record-operation";
@@ -34,8 +34,7 @@ export async function saveRestorePoint(
     if (kind === "worker" || isHealthWaived(operation)) return;
     const files = plan === undefined ? await readChangingFiles(operation, commandDeadline()) : [];
     if (plan === undefined && files.length === 0) return;
-    // The change is not to blame for what the controller rejects already.
-    if (progress.writeWatch === undefined && (await tryWrite(operation))?.kind.endsWith("rejects")) return;
+    const tolerated = progress.writeWatch ? progress.writeWatch.point.tolerated : await findRejection(operation);
     // After an interrupted run, the host's files are not the ones that worked.
     const earlier = await readRestorePoint(operation);
     const names = [...(plan?.changes ?? []).map(({ name }) => name), ...files.map(({ path }) => path)];
@@ -46,7 +45,7 @@ export async function saveRestorePoint(
         host: inputs.host,
         changes: lastOfEach("name", [...changes, ...(earlier?.changes ?? [])]),
         inputsHash: hashOfChangedInputs(inputs),
-        ...omitUndefined({ settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
+        ...omitUndefined({ tolerated, settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
         files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
         marker: omitUndefined({ applied, flags, environment }),
         peers: listEtcdPeers(operation),

@@ -226,6 +226,31 @@ describeScenes("a change after which a controller rejects writes", __filename, [
         },
     },
     {
+        title: "a controller whose API server already rejects the test write still has its etcd checked",
+        start: THREE,
+        async play(scene) {
+            const c3 = scene.sim.getHost("c3");
+            editConfig(c3, "spec.api.extraArgs.enable-admission-plugins", "AlwaysDeny");
+            c3.stopService();
+            c3.startService();
+            await scene.wait(60);
+            const error = await scene.tryUp({ per: { c3: EDITS["max-request-bytes"].plane } });
+            assert.match(error, /too large[^]*k0s runs with them/);
+            assert.match(scene.warnings, /writes are only partly checked/);
+        },
+    },
+    {
+        title: "a removal deletes the restore point that a killed run has left",
+        start: THREE,
+        async play(scene) {
+            const { files } = scene.sim.getHost("c3");
+            await killInOutage(scene, { per: { c3: apiArg("v", "2").plane } });
+            assert.ok(files.exists(RESTORE_POINT_PATH));
+            await scene.up({ cp: "c1 c2 c4" });
+            assert.deepEqual([files.exists("/etc/pulumi-mke"), restartsOf(scene).length], [false, 1]);
+        },
+    },
+    {
         title: "an alarm from before the change stays",
         start: ONE,
         async play(scene) {
