@@ -135,6 +135,8 @@ async function restoreIfFailing(
             );
             return undefined;
         }
+        // Pulumi may call this controller's `diff` only after the operation that the outage blocks.
+        if (point.settings) log.warn(`${nodeName} is rolled back to end an outage: k0s restarts`);
         await restorePreviousFiles(host, point.settings);
         await requireWrites(host);
         await waitUntilK0sResponds(host);

@@ -153,6 +153,8 @@ describeScenes("a change after which a controller rejects writes", __filename, [
                 2,
             );
             assert.equal(scene.sim.cluster.etcd.alarms.length, 1);
+            assert.equal(await scene.preview(), "");
+            assert.match(scene.log.join("\n"), /cp-n2: .*Effect: .*restart/);
             await scene.up();
             assertRestored(scene, QUOTA);
         },
@@ -248,6 +250,7 @@ describeScenes("a change after which a controller rejects writes", __filename, [
             assert.ok(files.exists(RESTORE_POINT_PATH));
             await scene.up({ cp: "c1 c2 c4" });
             assert.deepEqual([files.exists("/etc/pulumi-mke"), restartsOf(scene).length], [false, 1]);
+            await assertSettlesWithoutRestart(scene, { cp: "c1 c2 c4" });
         },
     },
     {
