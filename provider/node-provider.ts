@@ -124,7 +124,7 @@ async function create(kind: NodeKind, run: Run, inputs: RawObject): Promise<{ id
     const created = { ...outs, workerSettings: run.outputs.controllers.revisionOf(outs.clusterId) };
     run.outputs.controllers.recordApplied(created);
     const result = { id, outs: recordAndEncodeOutputs(run, created) };
-    await retryAbandonedJoins(run, { id, inputs, outs: created });
+    await finishIfLastCall(run, { id, inputs, outs: created });
     return result;
 }
 
@@ -161,7 +161,7 @@ async function update(
         isUpdate: !resumesJoin,
     });
     const result = { outs: recordAndEncodeOutputs(run, outs) };
-    await retryAbandonedJoins(run, { id, inputs: news, outs });
+    await finishIfLastCall(run, { id, inputs: news, outs });
     return result;
 }
 
@@ -172,16 +172,17 @@ async function remove(kind: NodeKind, run: Run, outs: RawObject): Promise<void> 
         return load.delete().remove(run, node);
     };
     await runChange(run, { kind, properties: outs, action, verbFor: () => "deleted" });
-    await retryAbandonedJoins(run);
+    await finishIfLastCall(run);
 }
 
-/** The call that ends last fails if an abandoned join cannot be removed. Pulumi still stores that call's `result`. */
-async function retryAbandonedJoins(
+/** The call that ends last does the run's remaining work. If that fails, Pulumi still stores that call's `result`. */
+async function finishIfLastCall(
     run: Run,
     result?: { id: string; inputs: RawObject; outs: NodeOutputs },
 ): Promise<void> {
     if (run.inFlight.openCalls > 0) return;
     try {
+        await trackOperation(() => load.earlyWorkers().restartEarlyWorkers(run));
         await trackOperation(() => load.abandoned().retryAbandonedJoins(run));
     } catch (error) {
         throw result === undefined ? error : new (load.state().InitFailure)({ ...result, error });
@@ -256,6 +257,12 @@ function recordDiff(kind: NodeKind, run: Run, olds: NodeOutputs, news: RawObject
     run.program.recordDiff(kind, olds, news, result);
     if (!isChecked(run, news)) return;
     run.outputs.controllers.recordDiff(news["owner"], olds, result);
+    run.outputs.controllers.earlyWorkers.recordDiff(
+        olds,
+        news,
+        result,
+        run.outputs.controllers.revisionOf(olds.clusterId),
+    );
     if (!result.changes) run.rolloutOf(olds.clusterId).obstacles.recordUnchanged(olds);
 }
 
@@ -348,6 +355,8 @@ const load = {
         require("./operations/delete/delete-before-replace") as typeof import("./operations/delete/delete-before-replace"),
     abandoned: () =>
         require("./operations/inventory/abandoned-joins") as typeof import("./operations/inventory/abandoned-joins"),
+    earlyWorkers: () =>
+        require("./operations/update/early-workers") as typeof import("./operations/update/early-workers"),
     settle: () => require("./operations/settle-run") as typeof import("./operations/settle-run"),
     unfinished: () => require("./operations/find-unfinished") as typeof import("./operations/find-unfinished"),
     movedHost: () => require("./operations/moved-host") as typeof import("./operations/moved-host"),

@@ -1,7 +1,6 @@
 import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
-import { bestEffort } from "../basics/best-effort";
 import { InvalidYaml } from "../cluster/unusable-helper";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { certificateAndEtcdWarnings } from "../decide/health/warnings";
@@ -74,7 +73,7 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     for (const warning of await probeClusterWarnings(session, facts, once)) session.log.warn(warning);
     const fileDrift = host === undefined ? [] : await inspectHostFiles(session, facts, host);
     const refreshed = refreshedOutputs(outs, facts, { ...plan, reported: [...(plan.reported ?? []), ...fileDrift] });
-    const joinDrift = (await bestEffort(reportUnstoredJoins(session, outs))) ?? [];
+    const joinDrift = await reportUnstoredJoins(session, outs);
     return joinDrift.reduce(withAddedDrift, refreshed);
 }
 

@@ -1,5 +1,5 @@
 import { Deadline } from "../../basics/deadline";
-import { bestEffort } from "../../basics/best-effort";
+import { checkOrWarn } from "../../basics/best-effort";
 import { keepApiServerFault } from "../../decide/health/api-server";
 import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
@@ -93,7 +93,11 @@ export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs):
     // An empty `expectedCluster` accepts any cluster ID and CA, so that the ID can be compared below.
     const request = { candidates: inputs.cluster.controllers, expectedCluster: {} };
     const deadline = Deadline.afterSeconds(shortTimeoutSeconds(inputs));
-    const listed = await bestEffort(withCluster(request, deadline, async (cluster) => cluster.helperControllerFacts));
+    const listed = await checkOrWarn(
+        logOf(inputs),
+        "that the new `cluster.controllers` belong to this cluster",
+        withCluster(request, deadline, async (cluster) => cluster.helperControllerFacts),
+    );
     const clusterId = listed?.clusterId ?? olds.clusterId;
     if (clusterId !== olds.clusterId) throw otherClusterError(olds, clusterId);
 }
