@@ -50,6 +50,8 @@ export class Announcements {
         this.lines.push(line);
         const [, resource = "", effect = ""] = /^(\S+): .*\. Effect: (.*)/s.exec(line) ?? [];
         if (effect !== "") return this.add(this.machines.get(resource), announcedBy(effect));
+        // The first operation after a kill does this, possibly before the controller's `diff` (safety.md 42).
+        this.add(this.resolve(/warning: (\S+) is rolled back to end an outage/.exec(line)?.[1]), ["restart"]);
         const subjects = /^(\S+): (?:warning: )?([\w.-]*).*ERASED/.exec(line)?.slice(1) ?? [];
         for (const name of subjects) if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
     }

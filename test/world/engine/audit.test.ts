@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { editFile } from "../../scenes/drift/manual-edits";
 import { describeScenes, type SceneCase } from "./describe-scenes";
 import { resetK0s } from "./manual-changes";
 import type { Scene } from "./scene";
@@ -36,4 +37,15 @@ describeScenes("the audit of every simulated command", __filename, [
         await scene.wait();
         await scene.refresh();
     }),
+    {
+        title: "passes a maintenance without a reboot on a node with a manual edit",
+        start: START,
+        async play(scene) {
+            const environment = { GOGC: "50" };
+            await scene.up({ per: { w1: { environment } } });
+            editFile(scene.sim.getHost("w1"), "/etc/pulumi-mke/k0s.env", () => "GOGC=400\n");
+            const maintenance = { id: "1", commands: ["echo done"], reboot: "never" as const };
+            await scene.up({ per: { w1: { environment, maintenance } } });
+        },
+    },
 ]);
