@@ -11,6 +11,7 @@ import type { Facts } from "../decide/tasks/facts";
 import { stops } from "../decide/workloads/protection";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
+import { isFirstInRun } from "../run/once";
 import type { Run } from "../run/run";
 import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
 import { describeUnmatchedRules } from "../stages/workloads/unmatched-rules";
@@ -211,13 +212,10 @@ export class LiveReport {
 /** Call for a node that joins or leaves. Warns once for each cluster. */
 export function announceMkeRestart(
     { run, report }: LivePreviewContext,
-    facts: Pick<Facts, "inputs" | "cluster">,
+    { inputs, cluster }: Pick<Facts, "inputs" | "cluster">,
 ): void {
-    const { inputs, cluster } = facts;
-    const key = `MKE's restart in ${cluster.helperController.clusterId}`;
-    if (!cluster.mke || inputs.role === "worker" || !inputs.mke.redistributeWorkloads || run.clusterChecks.has(key))
-        return;
-    run.clusterChecks.add(key);
+    if (!cluster.mke || inputs.role === "worker" || !inputs.mke.redistributeWorkloads) return;
+    if (!isFirstInRun(run, cluster.helperController.clusterId, "mke-restart")) return;
     report.warn(
         "MKE's own Deployments and StatefulSets will be RESTARTED after the controllers have changed (`mke.redistributeWorkloads`)",
     );
