@@ -20,9 +20,8 @@ import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
-import { startService } from "../stages/service/install-service";
+import { startExistingService } from "../stages/service/install-service";
 import { repairNextStart } from "../stages/service/repair-next-start";
-import { requireStillStartable } from "../stages/service/require-startable";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
@@ -61,8 +60,7 @@ export function startsK0s(action: RepairAction): boolean {
 
 /** Starts or restarts k0s if `action` requires it, and waits for the node to become ready. */
 export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
-    startsK0s(action) && requireStillStartable,
-    action === "start" && startService,
+    action === "start" && startExistingService,
     action === "restart" && restartToRegisterNode,
     startsK0s(action) && [waitForService, waitForKubelet],
     (startsK0s(action) || action === "wait-ready") && waitForNodeAndProcesses,

@@ -17,6 +17,7 @@ import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { joinVersionOf } from "../checks/preflight";
+import { requireStillStartable } from "./require-startable";
 
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
@@ -133,6 +134,16 @@ export function writeBlankToken({ target }: HostContext, deadline: Deadline): Pr
 type LockedHost = HostContext & Pick<InstallContext, "heldLock">;
 
 export const startService = loggedStage("starting k0s", COMMAND_SECONDS, enableAndStartK0s);
+
+/** For a service that this operation has not installed, and whose files may have changed since it last ran. */
+export const startExistingService = loggedStage(
+    "starting k0s",
+    COMMAND_SECONDS,
+    async (operation: HostOperation, deadline: Deadline) => {
+        await requireStillStartable(operation);
+        await enableAndStartK0s(operation, deadline);
+    },
+);
 
 export const restartService = loggedStage("restarting k0s", ({ timeouts }) => timeouts.stop, restartK0s);
 
