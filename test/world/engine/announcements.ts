@@ -52,8 +52,8 @@ export class Announcements {
         if (effect !== "") return this.add(this.machines.get(resource), announcedBy(effect));
         // The first operation after a kill does this, possibly before the controller's `diff` (safety.md 42).
         this.add(this.resolve(/warning: (\S+) is rolled back to end an outage/.exec(line)?.[1]), ["restart"]);
-        const subjects = /^(\S+): (?:warning: )?([\w.-]*).*ERASED/.exec(line)?.slice(1) ?? [];
-        for (const name of subjects) if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
+        const [, name = ""] = /^(\S+): warning: .*ERASED/.exec(line) ?? [];
+        if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
     }
 
     covers({ host, kind }: Disruption): boolean {
