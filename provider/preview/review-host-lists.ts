@@ -17,7 +17,7 @@ import { normalizeAddress } from "../model/addresses";
 import { type RawObject, asString, containsUnknown, stringify } from "../model/raw-object";
 import { takeInventory } from "../decide/inventory/inventory";
 import type { StoredNode, StoredNodes } from "../decide/inventory/stored-nodes";
-import { listStandings } from "../decide/removal/standings";
+import { listStandings } from "../decide/inventory/standings";
 import { hostsToNodes } from "../model/program/declared-node-index";
 import { type DeclaredGroup, parseManifest, MANIFEST_INPUT, type Standings } from "../model/program/manifest";
 import { parseOwner, buildUrn, nodeKey } from "../model/program/owner";

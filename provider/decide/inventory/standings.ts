@@ -1,6 +1,6 @@
 import { ownersOf, type Standings } from "../../model/program/manifest";
-import { type Declared, takeInventory } from "../inventory/inventory";
-import type { StoredNodes } from "../inventory/stored-nodes";
+import { type Declared, takeInventory } from "./inventory";
+import type { StoredNodes } from "./stored-nodes";
 
 /**
  * The inventory as plain data, for `selectDepartingNodes`. It does not wait for possible aliases: a dead node would then
