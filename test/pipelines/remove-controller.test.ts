@@ -76,9 +76,8 @@ describe("removing a controller", () => {
             "lock setLeaseDuration 60",
             // One for the EtcdMember, which is deleted beside the rest.
             "lock assertHeld",
-            "lock assertHeld",
             OBJECT,
-            ...UNDER_LOCK.slice(1),
+            ...UNDER_LOCK,
         ]);
     });
 

@@ -110,7 +110,7 @@ describe("the offline preview", () => {
         ],
         [
             { maintenance: { id: "a", commands: ["true"], reboot: "always" } },
-            "maintenance, unless the host has completed this ID: drained if another Node can take its pods, runs 1 command, REBOOTED",
+            "maintenance, unless the host has completed this ID: drained if another Node can take its pods, runs 1 command, REBOOTED; the commands may upgrade a packaged k0s",
         ],
         [{ dataDir: "/srv/k0s" }, "10.0.2.1 is drained, removed and ERASED; then it joins again"],
         [{ hosts: { "10.0.2.1": "10.0.2.9" } }, "10.0.2.9 joins first; then 10.0.2.1 is drained, removed and ERASED"],

@@ -103,7 +103,7 @@ describe("the entry of the provider", () => {
         assert.deepEqual(calls, []);
     });
 
-    it("says of each change that it has ended, also where the log is quiet, and nothing of a look", async () => {
+    it("says of each change that it has ended, also where the log is quiet, and of a refresh only its drift", async () => {
         const back = setLogLevel("quiet");
         try {
             const { lines } = await heard(async () => {
@@ -113,7 +113,12 @@ describe("the entry of the provider", () => {
                 await controller.delete("id", storedOutputs());
             });
             const withoutTimes = lines.map((line) => line.replace(/ \d+\.\d s$/, ""));
-            assert.deepEqual(withoutTimes, ["n: created after", "n: updated after", "n: deleted after"]);
+            assert.deepEqual(withoutTimes, [
+                "n: created after",
+                "n: drift: the node is gone from its host and from the cluster",
+                "n: updated after",
+                "n: deleted after",
+            ]);
         } finally {
             back();
         }

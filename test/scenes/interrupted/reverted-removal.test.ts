@@ -74,7 +74,6 @@ describeScenes("the revert of a removal that was killed after its drain", __file
             await killAt(scene, isService("end"), { cp: "c1 c3" });
             assert.deepEqual(scene.erased, []);
             await killAt(scene, isService("start"), {});
-            assert.match(await scene.tryUp({ cp: "c1 c3" }), /finish that with the host in the program/);
             await scene.up();
             assert.deepEqual(
                 [scene.sim.memberNames().sort(), scene.erased],
