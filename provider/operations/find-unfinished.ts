@@ -121,7 +121,8 @@ async function refreshNode(
         if (host === undefined || !confirmsInterruption(host, olds, traces)) return undefined;
     }
     const effects = traces ? listEffectsOn(olds, traces) : [];
-    const { props = olds } = await read(run, id, olds);
+    // A node that is gone from its host and its cluster must join again.
+    const { props = withDrift(olds, "degraded", [INTERRUPTED_DRIFT], "erase") } = await read(run, id, olds);
     // An update of an unreachable host fails. Only what also affects other nodes justifies that.
     const isUnreachable = props.status === "unreachable";
     const isHarmless = effects.every(({ kind }) => kind !== "move" && kind !== "settings");

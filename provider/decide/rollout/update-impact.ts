@@ -30,7 +30,8 @@ const NEEDS: Readonly<Record<Impact, string>> = {
 };
 
 export function impactOf(plan: InPlacePlan | { readonly kind: "finish" | "rebuild" }, inputs: NodeInputs): Impact {
-    if (plan.kind !== "update-in-place") return plan.kind === "rebuild" ? "erase" : "restart";
+    // A resumed join may reset its host too.
+    if (plan.kind !== "update-in-place") return "erase";
     const { isPreventive: _, ...repair } = plan.repair;
     const changes = { ...plan.changes, settingsRestart: restartsForSettings(plan, inputs) };
     const impacts = planChangeSequence({ ...plan, repair, changes }, inputs).map(

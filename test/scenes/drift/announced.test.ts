@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
-import { serviceActionOf } from "../../world/engine/events";
+import { isErasure, isScript, serviceActionOf } from "../../world/engine/events";
 import { resetK0s } from "../../world/engine/manual-changes";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
@@ -116,6 +116,29 @@ describeScenes("an update does only what its diff announced", __filename, [
             assert.deepEqual(scene.usable, ["c1"]);
             assert.match((await deploy(scene, program)).preview, /Effect: removed, ERASED and joined again/);
             assert.deepEqual([scene.usable, scene.node("w1")?.metadata.labels?.["team"]], [["c1", "w1"], "a"]);
+        },
+    },
+    {
+        title: "the revert of a removal that was killed after the reset announces the join, and runs it",
+        start: { ...START, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            scene.once(isErasure, scene.kill);
+            await scene.tryUp({ pools: { pool: "w1" } });
+            assert.match((await deploy(scene, {})).preview, /w2: .*Effect: removed, ERASED and joined again/);
+            assert.deepEqual(scene.usable, ["c1", "w1", "w2"]);
+        },
+    },
+    {
+        title: "the retry of a rebuild that was killed during its join announces the erasure again",
+        start: START,
+        async play(scene) {
+            resetK0s(scene.sim.getHost("w1"));
+            await scene.wait(300);
+            assert.equal(await scene.refresh(), "");
+            scene.once(isScript("install-service"), scene.kill);
+            await scene.tryUp();
+            assert.match((await deploy(scene, {})).preview, /w1: .*Effect: removed, ERASED and joined again/);
+            assert.deepEqual(scene.usable, ["c1", "w1"]);
         },
     },
     {
