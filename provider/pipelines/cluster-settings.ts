@@ -49,6 +49,7 @@ import {
     restartWithNewSettings,
     rewriteDynamicConfig,
 } from "../stages/service/reconfigure-service";
+import { withSufficientQuota } from "../stages/service/restore-point";
 import { commandDeadline } from "../stages/timing";
 import { runSteps, step } from "./pipeline";
 import {
@@ -281,6 +282,8 @@ async function revertController(
         isReverted: true,
         settings: [settingsOf(inputs), settingsOf(changed.inputs)],
     };
+    const config =
+        plan.config && (await withSufficientQuota(operation, plan.config, operation.clusterFacts.etcdSpace?.size));
     const hasDroppedFiles = Object.keys(inputs.files).some((path) => !(path in changed.inputs.files));
     await runSteps(operation, [
         requireRestartable,
@@ -288,7 +291,7 @@ async function revertController(
         hasDroppedFiles && writeManagedFiles,
         plan.config && (() => requireReferencedFiles(operation, plan.config, commandDeadline())),
         plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
-        step(writeSettings, plan),
+        step(writeSettings, { ...plan, config }),
         plan.restart && step(restartController, options),
         () => captureAppliedSettings(operation, commandDeadline()),
     ]);

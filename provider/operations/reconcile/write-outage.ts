@@ -5,6 +5,7 @@
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError, MkeError, reasonOf } from "../../basics/errors";
+import { isOutOfSpace } from "../../basics/etcd-space";
 import type { ClusterConnection } from "../../cluster/controller";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { adviseOnChanges, hashOfChangedInputs } from "../../decide/settings/write-outage";
@@ -13,15 +14,25 @@ import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { readLockLease } from "../../lock/read-locks";
 import type { ControllerAddress } from "../../model/inputs";
 import { areInSameStack } from "../../model/program/owner";
+import { ETCD_QUOTA } from "../../model/settings/etcd-quota";
+import type { RestorePoint } from "../../model/settings/restore-point";
 import type { Run } from "../../run/run";
 import { requireWrites } from "../../stages/health/writes";
 import type { InstallContext } from "../../stages/operation";
 import { reprobe } from "../../stages/reprobe";
 import { isRollbackQuorumSafe, restorePreviousFiles } from "../../stages/service/reconfigure-service";
-import { discardRestorePoint, readRestorePoint, recordRollback } from "../../stages/service/restore-point";
+import {
+    discardRestorePoint,
+    readRestorePoint,
+    recordRollback,
+    withSufficientQuota,
+} from "../../stages/service/restore-point";
 import { inputsFromOutputs } from "../../state/outputs";
 import { openOtherHost } from "./other-hosts";
 import { type ManagedNode, type Session, clusterPinsOf, listHelperCandidates } from "./session";
+
+const MANUAL_ADVICE =
+    "If other controllers have the change too, undo it in their k0s.yaml, restart k0s on one at a time, and run `pulumi up`.";
 
 interface EndedOutage {
     readonly error: MkeError;
@@ -112,6 +123,12 @@ function waitUntilK0sResponds(host: InstallContext): Promise<true> {
     return waitFor({ stage: "waiting for k0s", deadline: Deadline.afterSeconds(host.inputs.timeouts.api), poll });
 }
 
+/** Otherwise etcd has filled up by itself, and no rollback helps. */
+async function mayHaveLoweredQuota(host: InstallContext, { changes, settings = [] }: RestorePoint): Promise<boolean> {
+    for (const file of settings) if ((await withSufficientQuota(host, file, Infinity)) !== file) return false;
+    return changes.some(({ name }) => name === ETCD_QUOTA || name === "environment");
+}
+
 async function restoreIfFailing(
     host: InstallContext,
     cluster: ClusterConnection | undefined,
@@ -124,9 +141,15 @@ async function restoreIfFailing(
     // If a controller has joined or left since, writes have worked with the change.
     const { members } = (cluster && (await bestEffort(cluster.etcd.members()))) ?? {};
     if (members !== undefined && members.length !== point.peers.length + 1) return undefined;
-    host.progress.writeWatch = { point, isRestored: false, failures: [] };
+    // A rollback is not repeated, but its alarm may remain.
+    const isRestored = point.settings !== undefined && hostFacts.marker?.operation?.isRolledBack === true;
+    host.progress.writeWatch = { point, isRestored, failures: [] };
     const outage = await requireWrites(host).catch((error: unknown) => error);
-    if (!(outage instanceof CommandError)) return undefined;
+    if (!(outage instanceof CommandError) || isRestored) return undefined;
+    if (isOutOfSpace(outage.message) && !(await mayHaveLoweredQuota(host, point))) return undefined;
+    // The database may have grown since.
+    const databaseBytes = (cluster && (await bestEffort(cluster.etcd.status())))?.dbSize ?? Infinity;
+    host.progress.writeWatch = { ...host.progress.writeWatch, point: { ...point, databaseBytes } };
     const what = `${nodeName} has rejected writes since an interrupted change`;
     try {
         if (point.settings && !(await isRollbackQuorumSafe(host, point.peers, cluster))) {
@@ -138,12 +161,13 @@ async function restoreIfFailing(
         // Pulumi may call this controller's `diff` only after the operation that the outage blocks.
         if (point.settings) log.warn(`${nodeName} is rolled back to end an outage: k0s restarts`);
         await restorePreviousFiles(host, point.settings);
+        if (point.settings) await recordRollback(host);
         await requireWrites(host);
         await waitUntilK0sResponds(host);
-        if (point.settings) await recordRollback(host);
         await discardRestorePoint(host);
     } catch (error) {
-        if (error instanceof MkeError) log.warn(`${what}, and its rollback has failed: ${reasonOf(error)}`);
+        if (error instanceof MkeError)
+            log.warn(`${what}, and its rollback has failed: ${reasonOf(error)}. ${MANUAL_ADVICE}`);
         throw error;
     }
     const outcome = `${what}. Its old settings were restored, and writes work again.`;

@@ -25,7 +25,7 @@ import { restartK0s, enableAndStartK0s } from "./install-service";
 import { writeOrDeleteFile, type FileContent, type PlannedContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
 import { requireSameVersion, requireStillStartable } from "./require-startable";
-import { restoreSavedFiles } from "./restore-point";
+import { restoreSavedFiles, withSufficientQuota } from "./restore-point";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { reprobe } from "../reprobe";
@@ -97,7 +97,9 @@ export const restorePreviousFiles = loggedStage(
         if (settings !== undefined) await requireSameVersion(operation);
         await restoreSavedFiles(operation, deadline);
         if (settings === undefined) return;
-        for (const file of settings) await writeOrDeleteFile(operation, file, deadline);
+        const size = operation.progress.writeWatch?.point.databaseBytes;
+        for (const file of settings)
+            await writeOrDeleteFile(operation, await withSufficientQuota(operation, file, size), deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },

@@ -1,7 +1,9 @@
 /** Saves, applies and discards a controller's `RestorePoint`. Nothing here needs the Kubernetes API to accept writes. */
+import { rewriteK0sYaml, tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { readRunningConfig } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { tryReadYaml } from "../../cluster/config-files";
 import { encryptionFileOf } from "../../decide/declared/config";
 import { isSpaceAlarm } from "../../decide/etcd/plan-defrag";
 import { findDriftedFiles } from "../../decide/host/file-drift";
@@ -11,7 +13,9 @@ import { findMemberByAddress } from "../../model/addresses";
 import { RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isImageBundle } from "../../model/machine/image-bundles";
-import { parseJsonObject } from "../../model/raw-object";
+import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
+import { withField } from "../../model/settings/config-fields";
+import { ETCD_QUOTA, etcdQuotaOf, lowersQuotaTooFar } from "../../model/settings/etcd-quota";
 import { RESTORE_POINT_PATH, type RestorePoint, type SavedFile } from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { findRejection } from "../health/writes";
@@ -19,6 +23,7 @@ import { isHealthWaived } from "../node/node-host";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { currentMarker, recordedFiles, recordManagedFiles, updateMarker, writeHostMarker } from "../record-operation";
 import { commandDeadline } from "../timing";
+import type { FileContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
 
 /** For all files together. The restore point must stay below the limit of `readFile`. */
@@ -115,6 +120,22 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
         await target.assets.setOwnerAndMode([file], deadline);
     }
     progress.writeWatch = { point, isRestored: true, failures: [] };
+}
+
+/** A rollback keeps a raised quota if the database, of `size` bytes, has grown into it. Returns any other file as it is. */
+export async function withSufficientQuota<T extends FileContent>(
+    { target }: HostContext,
+    file: T,
+    size = 0,
+): Promise<T> {
+    const [current, old] = [
+        await tryReadYaml(target, file.path, commandDeadline()),
+        tryParseK0sYaml(file.content ?? ""),
+    ];
+    if (!lowersQuotaTooFar({ k0sConfig: current }, { k0sConfig: old }, size)) return file;
+    const quota = etcdQuotaOf(current);
+    const config = withField(objectOrEmpty(old), ETCD_QUOTA.split("."), `${quota === Infinity ? -1 : quota}`);
+    return { ...file, content: rewriteK0sYaml(file.content ?? "", config) };
 }
 
 /** Records that k0s runs with the old settings, so that a revert of the program does not restart it. */

@@ -93,7 +93,7 @@ const grid = Object.entries(EDITS).flatMap(([setting, edit], row) =>
                     assert.ok(rollback && rollback.time - since < 90, `${(rollback?.time ?? 0) - since} s`);
                     assert.deepEqual(others, []);
                     assertRestored(scene, setting);
-                    await assertSettlesWithoutRestart(scene);
+                    if (program === "same") await assertSettlesWithoutRestart(scene);
                 },
             })),
         ];
@@ -251,6 +251,45 @@ describeScenes("a change after which a controller rejects writes", __filename, [
             await scene.up({ cp: "c1 c2 c4" });
             assert.deepEqual([files.exists("/etc/pulumi-mke"), restartsOf(scene).length], [false, 1]);
             await assertSettlesWithoutRestart(scene, { cp: "c1 c2 c4" });
+        },
+    },
+    {
+        title: "no rollback undoes a killed run's larger quota once the database needs it",
+        start: ONE,
+        async play(scene) {
+            const { etcd } = scene.sim.cluster;
+            const raised = etcdArg(QUOTA, 8 * GIB);
+            await killInOutage(scene, raised);
+            etcd.dbSize = 9 * GIB;
+            assert.match(await scene.tryUp(raised), /NOSPACE/);
+            assert.equal(restartsOf(scene).length, 1);
+            Object.assign(etcd, { dbSize: 3 * GIB, alarms: [] });
+            const denying = withSpec({
+                ...raised.plane.k0sConfig.spec,
+                ...EDITS["enable-admission-plugins"].plane.k0sConfig.spec,
+            });
+            assert.match(await scene.tryUp(denying), /k0s runs with them/);
+            assertRestored(scene, "AlwaysDeny");
+            await assertSettlesWithoutRestart(scene, raised);
+        },
+    },
+    {
+        title: "a rollback that is not enough after a kill is not repeated, and its advice works",
+        start: THREE,
+        async play(scene) {
+            await killInOutage(scene, EDITS[QUOTA], 2);
+            await scene.tryUp();
+            assert.match(scene.warnings, /undo it in their k0s.yaml/);
+            assert.match(await scene.tryUp(), /NOSPACE/);
+            assert.equal(restartsOf(scene).length, 3);
+            const first = scene.sim.getHost(holdersOf(scene, QUOTA).join());
+            editConfig(first, `spec.storage.etcd.extraArgs.${QUOTA}`, `${GIB}`);
+            first.stopService();
+            first.startService();
+            await scene.wait(60);
+            await scene.up();
+            assertRestored(scene, `${GIB / 4}`);
+            await assertSettlesWithoutRestart(scene);
         },
     },
     {
