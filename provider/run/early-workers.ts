@@ -10,8 +10,8 @@ import { diagnosticRowOf, type NodeOutputs, type WorkerSettingsRevision } from "
 import { isBehind, nextRevision } from "../state/worker-settings";
 
 interface Worker {
-    outs: NodeOutputs;
-    awaitsUpdate: boolean;
+    readonly outs: NodeOutputs;
+    readonly awaitsUpdate: boolean;
     isAnnounced: boolean;
     /** Its own update announces the restart. */
     readonly isBehind: boolean;
@@ -52,7 +52,13 @@ export class EarlyWorkers {
 
     recordApplied(outs: NodeOutputs): void {
         this.pending.delete(outs.token);
-        Object.assign(this.workers.get(outs.token) ?? {}, { outs, awaitsUpdate: false });
+        if (outs.role !== "worker") return;
+        const known = this.workers.get(outs.token);
+        const joined = { defaults: outs.defaults, isAnnounced: false, isBehind: false };
+        const worker = { ...joined, ...known, outs, awaitsUpdate: false };
+        this.workers.set(outs.token, worker);
+        // It has joined with the settings that the controllers are about to change.
+        if (known === undefined) this.announce(worker);
     }
 
     hasAny(clusterId: string | undefined): boolean {

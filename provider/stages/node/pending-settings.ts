@@ -11,6 +11,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 import { optionsOf } from "../../model/options/defaults";
+import { recoveryCommand } from "../../model/program/preview-mode";
 
 /** Annotates the managed Nodes, and warns of the nodes that this run does not restart. */
 export const markPendingSettings = stage(
@@ -34,7 +35,7 @@ export const markPendingSettings = stage(
         if (names.includes(LOCAL_BALANCER_ENABLED) && apiAccessOf(inputs.k0sConfig) === "node-local")
             warn(
                 managed,
-                "Services stop following their pods until then, so if this run stops early, run `pulumi up` again",
+                `Services stop following their pods until then, so if this run stops early, run ${recoveryCommand(inputs)}`,
             );
         if (names.some(cutsOffWorkers)) warn(ofOtherStacks, "run `pulumi up --refresh` in the stacks of these workers");
         else if (!optionsOf(inputs).restartsWorkersForSettings)

@@ -123,6 +123,29 @@ describeScenes("a repair with the checks of an edit", __filename, [
         },
     },
     {
+        title: "a plain worker that joins in the run that enables node-local load balancing loads it too",
+        start: PAIR,
+        async play(scene) {
+            const manifests = new Manifests(scene.sim.cluster);
+            await scene.up(withSpec(balancing(false)));
+            await scene.up({ ...withSpec(balancing(true)), pools: { pool: "w1 w2" } });
+            assert.deepEqual(clusterFaults(scene, manifests), []);
+        },
+    },
+    {
+        title: "without a live preview, the retry of a run that was killed at one plain worker restarts the other too",
+        start: { ...PAIR, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const manifests = new Manifests(scene.sim.cluster);
+            const offline = { env: { PULUMI_MKE_PREVIEW: "offline" } };
+            await scene.up(withSpec(balancing(false)));
+            scene.once((event) => event.host === "w1" && serviceActionOf(event) === "restart", scene.kill);
+            await scene.tryUp(withSpec(balancing(true)), offline);
+            await scene.up(withSpec(balancing(true)), offline);
+            assert.deepEqual(clusterFaults(scene, manifests), []);
+        },
+    },
+    {
         title: "a restart that would apply a manual edit of a fixed setting is refused, also in the preview",
         start: { plain: true, cp: "c1" },
         async play(scene) {
