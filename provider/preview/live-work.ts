@@ -7,7 +7,7 @@ import { summarizeDrift } from "../model/drift";
 
 /** What an in-place update does to its node, in the words of the live preview. */
 export function describeWork(
-    { upgrade, maintenance, rollback, repair }: NodeUpdate,
+    { upgrade, maintenance, rollback, repair, changes }: NodeUpdate,
     facts: Facts,
     inputChanges: InputChanges,
 ): string {
@@ -23,5 +23,6 @@ export function describeWork(
     if (edited.length > 0 && work.length === 0)
         work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
     if (repaired.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(repaired)}`);
+    if (work.length === 0 && changes.restart) return `restarts k0s on ${nodeName}`;
     return work.join(" and ") || `${nodeName} is healthy and can be updated`;
 }

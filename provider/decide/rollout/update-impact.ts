@@ -29,9 +29,11 @@ const NEEDS: Readonly<Record<Impact, string>> = {
     erase: "a rebuild of the node",
 };
 
-export function impactOf(plan: InPlacePlan | { readonly kind: "finish" | "rebuild" }, inputs: NodeInputs): Impact {
-    // A resumed join may reset its host too.
-    if (plan.kind !== "update-in-place") return "erase";
+export function impactOf(
+    plan: InPlacePlan | { readonly kind: "finish" | "rebuild"; readonly resetsHost?: boolean },
+    inputs: NodeInputs,
+): Impact {
+    if (plan.kind !== "update-in-place") return plan.kind === "rebuild" || plan.resetsHost ? "erase" : "restart";
     const { isPreventive: _, ...repair } = plan.repair;
     const changes = { ...plan.changes, settingsRestart: restartsForSettings(plan, inputs) };
     const impacts = planChangeSequence({ ...plan, repair, changes }, inputs).map(

@@ -30,7 +30,7 @@ import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { departingControllers, exemptDeparting } from "../removal/departing-nodes";
 import { isOtherMachine } from "../identity/identity";
 import { mayReclaim } from "../identity/moved-node";
-import { refuseUnreachableHost } from "./add";
+import { decideAdd, refuseUnreachableHost } from "./add";
 import { computeChanges, type InputChanges, listKeptDropIns } from "./changes";
 import {
     type Facts,
@@ -63,7 +63,7 @@ export interface NodeUpdate extends TurnPlan, PendingWork {
 export type UpdatePlan = Plan &
     Pick<Repair, "drift"> &
     (
-        | { readonly kind: "finish" }
+        | { readonly kind: "finish"; readonly resetsHost: boolean }
         | (NodeUpdate & { readonly kind: "update-in-place"; readonly host: HostFacts })
         | { readonly kind: "rebuild"; readonly removal: RemovePlan }
     );
@@ -189,7 +189,7 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges, limit?: Impact): Up
         const repair = decideRepair(facts, edit?.previous, limit);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
         if (repair.action === "fail") return refuseRepair(facts, repair);
-        if (repair.action === "finish") return { kind: "finish", drift: repair.drift, ...recheckOf(repair) };
+        if (repair.action === "finish") return planUpdateByJoin(facts, repair);
         if (repair.action === "rebuild") return planUpdateByRebuild(facts, repair);
         return planUpdateInPlace(facts, host, repair, edit, limit);
     });
@@ -201,6 +201,12 @@ function recheckOf({ shouldRecheck, recheckSeconds }: Repair | Plan): {
     recheckSeconds?: number;
 } {
     return { shouldRecheck, ...omitUndefined({ recheckSeconds }) };
+}
+
+function planUpdateByJoin(facts: Facts, repair: Repair): UpdatePlan {
+    const join = decideAdd(facts);
+    const resetsHost = isRefusal(join) || join.undo !== undefined;
+    return { kind: "finish", resetsHost, drift: repair.drift, ...recheckOf(repair) };
 }
 
 function planUpdateByRebuild(facts: Facts, repair: Repair): UpdatePlan | Refusal {

@@ -23,6 +23,7 @@ import { recordResourceOptions } from "../../stages/membership/record-resource";
 import { observe } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
 import { withCluster } from "../../cluster/with-cluster";
+import { NoClusterError } from "../../cluster/no-helper";
 
 /**
  * Pulumi's `update` for a node. Finishes an interrupted join (status "joining"), repairs drift, applies changed inputs
@@ -96,7 +97,11 @@ export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs):
     const listed = await checkOrWarn(
         logOf(inputs),
         "that the new `cluster.controllers` belong to this cluster",
-        withCluster(request, deadline, async (cluster) => cluster.helperControllerFacts),
+        withCluster(request, deadline, async (cluster) => cluster.helperControllerFacts).catch((error: unknown) => {
+            // The listed controllers have yet to join.
+            if (error instanceof NoClusterError) return undefined;
+            throw error;
+        }),
     );
     const clusterId = listed?.clusterId ?? olds.clusterId;
     if (clusterId !== olds.clusterId) throw otherClusterError(olds, clusterId);

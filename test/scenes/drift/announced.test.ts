@@ -78,6 +78,8 @@ describeScenes("an update does only what its diff announced", __filename, [
         start: START,
         async play(scene) {
             await scene.up({ plane: CONFIG });
+            assert.equal(await scene.preview({ plane: { ...CONFIG, restartTriggers: ["1"] } }), "");
+            assert.match(scene.log.join("\n"), /live: restarts k0s on c1/);
             editConfig(scene.sim.getHost("c1"), FIELD, "2000");
             for (const edit of [
                 { restartTriggers: ["1"] },
@@ -162,6 +164,7 @@ describeScenes("an update does only what its diff announced", __filename, [
         async play(scene) {
             for (const cp of ["c2", "c3"]) {
                 const { preview, restarted } = await deploy(scene, { cp });
+                assert.doesNotMatch(preview, /could not check/);
                 assert.ok(restarted.includes("w1"));
                 assert.match(preview, /w1: .*Effect: k0s restarts to use another controller/);
             }

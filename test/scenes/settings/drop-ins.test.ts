@@ -287,6 +287,7 @@ describeScenes("a containerd drop-in", __filename, [
             resetHost(host, "/var/lib/k0s", "/var/lib/k0s/kubelet");
             host.files.write(DROP_IN, LEGACY_DROP_IN);
             await scene.wait();
+            assert.equal(await scene.refresh(), "");
             await scene.up();
             assert.deepEqual([scene.usable.includes("w1"), hostsWith(scene, DROP_IN)], [true, []]);
         },
