@@ -65,6 +65,8 @@ export function announceUpdate(
     if (hasChanged("files")) others.push("files are written");
     if (restartsRuntime) others.push("containerd restarts");
     if (hasChanged("labels", "taints")) others.push("the Node is patched");
+    if (old.role !== "worker" && hasDrift(old.drift, "settings-interrupted", "change-unverified"))
+        others.push("a rollback would restart the other controllers too");
     if (interruptions.length > 0) return { text: [...interruptions, ...others].join("; "), impact };
     if (isStateOnlyChange(changed)) return { text: "only stored; the node is not changed", impact };
     return {

@@ -51,7 +51,7 @@ export class Announcements {
         const [, resource = "", effect = ""] = /^(\S+): .*\. Effect: (.*)/s.exec(line) ?? [];
         if (effect !== "") return this.add(this.machines.get(resource), announcedBy(effect));
         // The first operation after a kill does this, possibly before the controller's `diff` (safety.md 42).
-        this.add(this.resolve(/warning: (\S+) is rolled back to end an outage/.exec(line)?.[1]), ["restart"]);
+        this.add(this.resolve(/warning: (\S+) is rolled back to .*: k0s restarts/.exec(line)?.[1]), ["restart"]);
         const [, name = ""] = /^(\S+): warning: .*ERASED/.exec(line) ?? [];
         if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
     }
