@@ -55,6 +55,7 @@ import { runSteps, step } from "./pipeline";
 import {
     ENCRYPTION_STAYS,
     RESTART_ONLY_PLAN,
+    announceRollback,
     mayBeCausedBySettings,
     restartOrRollBack,
     writeSettings,
@@ -292,6 +293,7 @@ async function revertController(
         plan.config && (() => requireReferencedFiles(operation, plan.config, commandDeadline())),
         plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
         step(writeSettings, { ...plan, config }),
+        plan.restart && announceRollback,
         plan.restart && step(restartController, options),
         () => captureAppliedSettings(operation, commandDeadline()),
     ]);

@@ -14,7 +14,7 @@ import type { HostOperation } from "../stages/operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { requireRestartable } from "../stages/service/reconfigure-service";
 import { pipeline, step } from "./pipeline";
-import { restoreSettings } from "./reconfigure-node";
+import { announceRollback, restoreSettings } from "./reconfigure-node";
 import { waitForNodeAndProcesses } from "./restart";
 
 /** Checks a node against the health that an interrupted run recorded before it restarted that node. */
@@ -39,6 +39,7 @@ async function rollBackInterruptedRestart(failed: HostOperation): Promise<void> 
     if (plan === undefined || plan.rollbackFiles.length === 0) return;
     await requireRestartable(operation);
     await extendLockLease(operation);
+    announceRollback(operation);
     log.warn(
         `${operation.nodeName} has failed since an interrupted restart. ${await restoreSettings(operation, plan, "starting")}`,
     );

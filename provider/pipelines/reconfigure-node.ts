@@ -227,6 +227,11 @@ export function mayBeCausedBySettings(error: unknown): error is TimeoutError | C
     return error instanceof TimeoutError || error instanceof CommandError;
 }
 
+/** For the rollback of another controller, whose own `diff` may have announced no restart. */
+export function announceRollback({ log, nodeName }: HostOperation): void {
+    log.warn(`${nodeName} is rolled back to its old settings: k0s restarts`);
+}
+
 export const ENCRYPTION_STAYS = `The new ${ENCRYPTION} stays, because objects may already be encrypted: keep it in the program.`;
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */

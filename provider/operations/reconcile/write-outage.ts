@@ -35,8 +35,9 @@ const MANUAL_ADVICE =
     "If other controllers have the change too, undo it in their k0s.yaml, restart k0s on one at a time, and run `pulumi up`.";
 
 interface EndedOutage {
-    readonly error: MkeError;
-    readonly inputsHash: string;
+    /** Both are absent if writes have resumed without a rollback. */
+    readonly error?: MkeError;
+    readonly inputsHash?: string;
     readonly endedAt: number;
 }
 
@@ -54,7 +55,7 @@ export async function openAfterWriteOutage(node: ManagedNode, open: () => Promis
     const repeated = ended.find(({ inputsHash }) => appliesInputs && inputsHash === hashOfChangedInputs(inputs));
     if (repeated === undefined && ended.every(({ endedAt }) => endedAt < startedAt)) return opening;
     session?.close();
-    if (repeated !== undefined) throw repeated.error;
+    if (repeated?.error !== undefined) throw repeated.error;
     return open();
 }
 
@@ -145,7 +146,7 @@ async function restoreIfFailing(
     const isRestored = point.settings !== undefined && hostFacts.marker?.operation?.isRolledBack === true;
     host.progress.writeWatch = { point, isRestored, failures: [] };
     const outage = await requireWrites(host).catch((error: unknown) => error);
-    if (!(outage instanceof CommandError) || isRestored) return undefined;
+    if (!(outage instanceof CommandError) || isRestored) return { endedAt: performance.now() };
     if (isOutOfSpace(outage.message) && !(await mayHaveLoweredQuota(host, point))) return undefined;
     // The database may have grown since.
     const databaseBytes = (cluster && (await bestEffort(cluster.etcd.status())))?.dbSize ?? Infinity;
