@@ -21,6 +21,7 @@ import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/chang
 import { acceptDegradedCommand } from "../model/checks/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
+import type { RestorePoint } from "../model/settings/restore-point";
 import { previewsLive, recoveryCommand } from "../model/program/preview-mode";
 import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
@@ -123,20 +124,25 @@ export async function spreadToKubelets(
 interface RestartOptions {
     readonly isOutage: boolean;
     readonly awaitsNode: boolean;
-    /** The usual checks cannot pass until the last controller has its old settings. */
-    readonly rejectsWrites?: boolean;
+    /** Set while writes fail. The usual checks then cannot pass until the last controller has its old settings. */
+    readonly point?: RestorePoint | undefined;
 }
 
 /** Restarts a controller outside its own turn, with the same precautions. An outage skips the waits for the load balancer. */
 async function restartController(controller: HostOperation, options: RestartOptions): Promise<void> {
     const baseline = options.isOutage ? {} : await measureBalancerRotation(controller);
-    const operation = { ...controller, progress: { ...newProgress(), baseline } };
+    // The watch disarms the alarm, which can keep the API server from starting.
+    const writeWatch = options.point && { point: options.point, isRestored: true, failures: [] };
+    const operation = { ...controller, progress: { ...newProgress(), baseline, writeWatch } };
     throwIfNodeRenamed(operation);
     const phases = {
         changing: [
             [step(runStopHooks, options), prepareToStop],
-            options.rejectsWrites
-                ? [step(restartWithNewSettings, { stopped: false }, () => undefined), waitForK0sAfterRestart]
+            writeWatch
+                ? [
+                      step(restartWithNewSettings, { stopped: false }, () => undefined),
+                      () => bestEffort(waitForK0sAfterRestart(operation)),
+                  ]
                 : [
                       step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false }),
                       [waitForProcesses, waitForKubelet, options.awaitsNode && waitForNode],
@@ -226,7 +232,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     try {
         const isUrgent =
             rejectsWrites || isOutage((await bestEffort(observeHarm(operation, trial))) ?? {}, trial.nodeNames);
-        const options = { isOutage: isUrgent, awaitsNode: false, rejectsWrites };
+        const options = { isOutage: isUrgent, awaitsNode: false, point: rejectsWrites ? watch.point : undefined };
         await write(await revertController(await withFreshHostFacts(operation), ownInputs, options));
         reverted.push(operation.nodeName);
         await write(releaseTurn);

@@ -55,8 +55,10 @@ export async function openAfterWriteOutage(node: ManagedNode, open: () => Promis
     const repeated = ended.find(({ inputsHash }) => appliesInputs && inputsHash === hashOfChangedInputs(inputs));
     if (repeated === undefined && ended.every(({ endedAt }) => endedAt < startedAt)) return opening;
     session?.close();
-    if (repeated?.error !== undefined) throw repeated.error;
-    return open();
+    if (repeated?.error === undefined) return open();
+    // A controller with other inputs may still share the harmful setting.
+    run.failures.add(inputs, node.state.clusterId, { blocks: "turns", name: node.state.nodeName ?? inputs.host });
+    throw repeated.error;
 }
 
 async function endOutages(node: ManagedNode, cluster: ClusterConnection | undefined): Promise<EndedOutage[]> {

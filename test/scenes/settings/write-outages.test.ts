@@ -293,6 +293,17 @@ describeScenes("a change after which a controller rejects writes", __filename, [
         },
     },
     {
+        title: "after a kill, the same program does not try the setting on a controller with other flags",
+        start: THREE,
+        async play(scene) {
+            const per = { c1: { installFlags: ["--debug"] }, c2: { installFlags: ["--verbose"] } };
+            const edit = { ...EDITS["max-request-bytes"], per };
+            await killInOutage(scene, edit);
+            assert.match(await scene.tryUp(edit), /writes work again/);
+            assert.equal(restartsOf(scene).length, 2);
+        },
+    },
+    {
         title: "an alarm from before the change stays",
         start: ONE,
         async play(scene) {

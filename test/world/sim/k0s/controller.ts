@@ -234,7 +234,12 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
             return this.schedule(1, () => this.finishRestart(cluster, memberId, secondsLeft - 1));
         }
         this.schedule(TIMING.restartApi, () => this.startApi());
-        this.schedule(TIMING.restartStatus, () => (this.isStatusAvailable = true));
+        // The API server writes while it starts, so it does not become ready while etcd has an alarm.
+        const respond = (): void => {
+            if (cluster.etcd.alarms.length > 0) return this.schedule(1, respond);
+            this.isStatusAvailable = true;
+        };
+        this.schedule(TIMING.restartStatus, respond);
         this.schedule(TIMING.restartEtcdMember, () => this.publish());
     }
 
