@@ -101,7 +101,12 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             await scene.up(withW2());
             await killLate(scene, SETTINGS);
             if (trigger === "a refresh") await scene.refresh();
-            await scene.up(withW2(trigger === "a refresh" ? {} : { labels: { zone: "a" } }));
+            const program = withW2(trigger === "a refresh" ? {} : { labels: { zone: "a" } });
+            if (trigger === "another edit") {
+                await scene.up(program);
+                assert.match(scene.warnings, /needs a restart of k0s, .* the next `pulumi up` announces and runs it/);
+            }
+            await scene.up(program);
             await assertSettings(scene, false);
         },
     })),

@@ -46,7 +46,8 @@ export function withDeclaredValues(program: SceneProgram, { row: { inputs = {} }
 }
 
 export function withLabel(program: SceneProgram, { row, host, isLabelled }: ManualChange): SceneProgram {
-    return isLabelled ? { ...program, per: { [host]: { labels: { ...row.inputs?.labels, team: "shop" } } } } : program;
+    const labels = merge(row.inputs?.labels, { team: "shop" }) as Record<string, string>;
+    return isLabelled ? { ...program, per: { [host]: { labels } } } : program;
 }
 
 function merge(base: unknown, added: unknown): unknown {
