@@ -14,6 +14,7 @@ const SETTLE_SECONDS = 120;
 
 /** A user with one stack on a simulated cluster, who knows only what errors and the runbook say. */
 export class Operator {
+    private hasFollowedRunbook = false;
     /** Extra inputs by machine name. Names that start with `w` are workers. */
     readonly program = new Map<string, RawObject>();
     private error = "";
@@ -85,6 +86,7 @@ export class Operator {
 
     /** Runs the repair commands of the runbook section whose comments match `choice`. */
     followRunbook(name: string, choice: RegExp): void {
+        this.hasFollowedRunbook = true;
         new RunbookFollower(this.sim).repair(
             { topic: this.topic, host: this.sim.getHost(name), isRemoved: false },
             choice,
@@ -94,7 +96,8 @@ export class Operator {
     /** One `up` reaches the program, and a refresh then finds nothing to do. */
     async expectConvergence(): Promise<void> {
         assert.notEqual(this.error, "", "the case never provoked a refusal");
-        await this.wait();
+        // The runbook asks for `--refresh`.
+        await (this.hasFollowedRunbook ? this.refresh() : this.wait());
         await this.up();
         await this.refresh();
         assert.deepEqual(await this.attempt(), []);
