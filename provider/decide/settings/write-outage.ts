@@ -10,7 +10,7 @@ import { settingsOf } from "../host/applied-inputs";
 
 /** Milliseconds. A starting API server rejects requests until it has loaded its roles and admission plugins. */
 const REJECTION_LIMIT = 20_000;
-const START_LIMIT = 50_000;
+const START_LIMIT = 45_000;
 const START_TIME_PER_GIB = 30_000;
 
 export function isWriteOutage(watch: WriteWatch): boolean {
@@ -36,7 +36,7 @@ function blocksQuorum({ point, succeededAt }: WriteWatch): boolean {
 /** For how long all tests have failed in one of these ways. */
 function durationOf({ failures }: WriteWatch, kinds: readonly (WriteFailure["kind"] | false)[]): number {
     const latest = failures.slice(failures.findLastIndex(({ kind }) => !kinds.includes(kind)) + 1);
-    return (latest.at(-1)?.at ?? 0) - (latest[0]?.at ?? 0);
+    return (latest.at(-1)?.at ?? 0) - (latest[0]?.startedAt ?? 0);
 }
 
 /** `names` are settings, "environment" or paths. Whatever the program has not edited is being repaired. */

@@ -35,7 +35,8 @@ export interface SavedFile {
 export interface WriteFailure {
     readonly kind: "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects";
     readonly reason: string;
-    /** A `performance.now()` value. */
+    /** The start and the end of the test, as `performance.now()` values. */
+    readonly startedAt: number;
     readonly at: number;
 }
 

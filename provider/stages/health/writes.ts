@@ -45,6 +45,7 @@ export async function findRejection(controller: Controller): Promise<WriteFailur
 async function tryWrite(controller: Controller, { disarms = false } = {}): Promise<WriteFailure | undefined> {
     const { target, inputs, log } = controller;
     const deadline = Deadline.after(3 * TIMEOUT);
+    const startedAt = performance.now();
     let server: "etcd" | "api" = "etcd";
     try {
         const etcd = await connectEtcd(target, inputs.dataDir, deadline, { timeout: TIMEOUT });
@@ -66,7 +67,12 @@ async function tryWrite(controller: Controller, { disarms = false } = {}): Promi
         if (!(error instanceof MkeError)) throw error;
         const rejects =
             error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
-        return { kind: `${server}-${rejects ? "rejects" : "down"}`, reason: error.details.what, at: performance.now() };
+        return {
+            kind: `${server}-${rejects ? "rejects" : "down"}`,
+            reason: error.details.what,
+            startedAt,
+            at: performance.now(),
+        };
     }
 }
 

@@ -14,7 +14,7 @@ export const EVENT_TTL = "spec.api.extraArgs.event-ttl";
 export const MIB = 2 ** 20;
 /** A user whose requests pass through the authorizers, unlike the admin's. */
 export const WRITER = "writer";
-const DECLARED = { [QUOTA]: `${32 * MIB}`, [EVENT_TTL]: "1h" };
+const DECLARED = { [QUOTA]: `${64 * MIB}`, [EVENT_TTL]: "1h" };
 const WAIT_FOR_API = "timeout 300 sh -c 'until k0s status && k0s kubectl get --raw /readyz; do sleep 2; done'";
 
 type Fields = Readonly<Record<string, string>>;
