@@ -25,6 +25,7 @@ const RECENT_WAIT_MS = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
 export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
+    readonly reported?: readonly string[];
     readonly drift?: readonly Drift[];
     /** The reason for a refusal. */
     readonly what?: string;
@@ -76,9 +77,10 @@ export async function planUntilStable<P extends TransientStateReport>(
     }
 }
 
-function describeTransientState({ drift = [], what, scenario, verdict }: TransientStateReport): string {
+function describeTransientState({ drift = [], reported = [], what, scenario, verdict }: TransientStateReport): string {
     if (what !== undefined) return what;
     if (drift.length > 0) return summarizeDrift(drift);
+    if (reported.length > 0) return reported.join("; ");
     if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
     return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
 }
