@@ -84,7 +84,9 @@ describe("the dynamic-provider process", () => {
             [],
         );
         // A preview names the nodes that leave, so it needs the inventory and the stack's state.
-        const others = ours.filter((file) => !/\/(decide\/inventory\/|adapters\/local\/(stack-state|engine-arguments))/.test(file));
+        const others = ours.filter(
+            (file) => !/\/(decide\/inventory\/|adapters\/local\/(stack-state|engine-arguments))/.test(file),
+        );
         assert.deepEqual(
             others.filter((file) => /\/(adapters|pipelines|stages|lock|decide)\//.test(file)),
             [],
