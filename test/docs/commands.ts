@@ -126,7 +126,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, e2e("lifecycle/life", 'onLastController: "reset"'))],
         ["pulumi destroy", cannot(MACHINES, e2e("lifecycle/life", "engine.destroy()"))],
     ],
-    "docs/guides/live-preview.md": [
+    "docs/guides/previews.md": [
         ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "live"')],
     ],
     "docs/guides/drift-in-ci.md": [
@@ -149,19 +149,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["k0s start", cannot(MACHINE)],
         ["k0s status", cannot(MACHINE)],
     ],
-    "docs/guides/recovering-a-failed-join.md": [
-        [
-            `pulumi stack export | jq '.deployment.resources[] | select(.outputs.status == "joining") | {urn, initErrors}'`,
-            e2e("examples/guides", 'commandsOf("recovering-a-failed-join.md")'),
-        ],
-        ["ssh root@10.0.1.12 journalctl -u k0scontroller -n 100 --no-pager", cannot(MACHINE)],
-        ["pulumi cancel --yes", e2e("interrupted/killed", "await engine.cancel()")],
-        ["pulumi up", cannot(MACHINES, e2e("interrupted/killed", "await engine.up("))],
-        [
-            "pulumi refresh --yes --clear-pending-creates",
-            cannot(MACHINES, e2e("interrupted/killed", "engine.refresh({ clearPendingCreates: true })")),
-        ],
-    ],
     "docs/guides/other-languages.md": Object.entries({
         'npm install "git+$REPO"': "npm install",
         "pulumi install": "pulumi install",
@@ -178,6 +165,17 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, e2e("replacement/replacement", "cloud: cloud.url, image"))],
         ["pulumi up --refresh", cannot(MACHINES, e2e("dead-nodes/dead-machines", "{ refresh: true }"))],
         ["pulumi up --replace URN", cannot(MACHINES, e2e("lifecycle/components", "{ replace: [instance] }"))],
+        [
+            `pulumi stack export | jq '.deployment.resources[] | select(.outputs.status == "joining") | {urn, initErrors}'`,
+            e2e("examples/guides", 'commandsOf("replacing-ec2-controllers.md")'),
+        ],
+        ["ssh root@10.0.1.12 journalctl -u k0scontroller -n 100 --no-pager", cannot(MACHINE)],
+        ["pulumi cancel --yes", e2e("interrupted/killed", "await engine.cancel()")],
+        ["pulumi up", cannot(MACHINES, e2e("interrupted/killed", "await engine.up("))],
+        [
+            "pulumi refresh --yes --clear-pending-creates",
+            cannot(MACHINES, e2e("interrupted/killed", "engine.refresh({ clearPendingCreates: true })")),
+        ],
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
         [
             "pulumi up",
@@ -209,7 +207,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         [`eval "$(ssh-agent)" && ssh-add new-key`, cannot(MACHINES, FROM_AGENT)],
         ["pulumi destroy", cannot(MACHINES, FROM_AGENT)],
     ],
-    "docs/guides/scheduled-backups.md": [
+    "docs/backups.md": [
         ["(umask 077 && set -C && head -c 32 /dev/urandom | base64 > passphrase)", SCHEDULED],
         ["./backup.sh", SCHEDULED],
         ["find archives -name '*-backup.tar.gz.age' -mmin -420 | grep -q .", SCHEDULED],

@@ -48,7 +48,7 @@ describe("examples", () => {
     it("are what the EC2 guide shows", () => {
         const compact = (text: string): string => text.replace(/^\/\/ From .*|[\s,]/g, "");
         const excerpts = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
-        for (const [index, name] of ["ec2", "ec2-nodes"].entries()) {
+        for (const [index, name] of ["ec2-nodes", "ec2"].entries()) {
             const excerpt = excerpts[index] ?? assert.fail(`it does not show ${name}`);
             assert.ok(compact(textOf(name, "index.ts")).includes(compact(excerpt)), name);
         }

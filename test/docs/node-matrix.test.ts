@@ -6,9 +6,9 @@ import { MATRIX } from "../../provider/decide/tables/matrix";
 import { VERDICTS } from "../../provider/decide/tables/verdicts";
 import { root } from "../world/support/root";
 
-describe("docs/node-matrix.md", () => {
+describe("docs/development/node-matrix.md", () => {
     it("lists every scenario and verdict that inspect reports", () => {
-        const page = readFileSync(join(root, "docs/node-matrix.md"), "utf8");
+        const page = readFileSync(join(root, "docs/development/node-matrix.md"), "utf8");
         assert.deepEqual(
             [...page.matchAll(/^\| (\d+) +\| (.*?) +\|/gm)].map(([, number, title]) => [number, title]),
             Object.entries(MATRIX).map(([number, { title }]) => [number, title]),

@@ -9,7 +9,7 @@ import { startSimulation } from "../world/sim";
 import { root } from "../world/support/root";
 import { blocksOf, commandsOf } from "./blocks";
 
-const PAGE = "docs/guides/scheduled-backups.md";
+const PAGE = "docs/backups.md";
 const OLD = "archives/20200101T000000Z-c1-backup.tar.gz.age";
 
 describe("the guide to scheduled backups", () => {

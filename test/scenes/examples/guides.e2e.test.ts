@@ -74,7 +74,7 @@ describeEngine("the commands of the guides", (start) => {
         const { sim, engine, program } = await start(["w1"]);
         sim.getHost("w1").failingScripts.set("install-service", "no space left on device");
         await assert.rejects(engine.up(program([], ["w1"])), /no space left on device/);
-        const [block = ""] = commandsOf("recovering-a-failed-join.md");
+        const block = commandsOf("replacing-ec2-controllers.md").find((one) => one.includes("initErrors")) ?? "";
         // The other command reads the journal of a machine that is there.
         const { status, stdout } = await engine.shell(block.replace(/^ssh .*$/m, ""));
         assert.equal(status, 0);
