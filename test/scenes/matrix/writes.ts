@@ -93,12 +93,15 @@ const SERVICE_WRITES: Readonly<Record<string, Write>> = {
 
 /** Configuration, and what belongs to the service. */
 const JOIN_FILES = /^\/etc\/(k0s|systemd\/system\/k0scontroller\.service\.d)\//;
-const STAGED_BINARIES = "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.pulumi-mke-previous";
+const REMOVALS: Readonly<Record<string, Write>> = {
+    [`/etc/pulumi-mke/restore-point.json\n${MARKER}`]: "mark",
+    "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.pulumi-mke-previous": "folders",
+};
 
 function programWrite(name: string, { ACTION = "", FILE = "", FILES = "" }: Readonly<Record<string, string>>) {
     if (name === "service") return SERVICE_WRITES[ACTION];
     if (name === "write-file" && FILE === KUBE_ROUTER_CNI_FILE) return "pod-network";
     if (name === "write-file") return FILE === MARKER ? "mark" : JOIN_FILES.test(FILE) ? "join" : undefined;
-    if (name === "remove-files") return FILES === MARKER ? "mark" : FILES === STAGED_BINARIES ? "folders" : undefined;
+    if (name === "remove-files") return REMOVALS[FILES];
     return PROGRAM_WRITES[name];
 }

@@ -46,7 +46,8 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
         const { program, dependencies } = await register(stack.name, declare, "mke");
         return summary(await stack.up(program, { dependencies })).sort();
     };
-    const outputs = () => [...stack.state].map(([name, { outs }]) => [name, outs]);
+    // Releases up to 0.12.0 did not store what a repair does.
+    const outputs = () => [...stack.state].map(([name, { outs }]) => [name, { repairImpact: "none", ...outs }]);
     const statuses = () =>
         Object.keys(scene.status).map((one) => stack.state.get(resourceOf(scene, one))?.outs["status"]);
     for (const stopped of scene.stopped) sim.getHost(stopped).stopService();

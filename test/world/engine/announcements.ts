@@ -53,7 +53,9 @@ export class Announcements {
         // The first operation after a kill does this, possibly before the controller's `diff` (safety.md 42).
         this.add(this.resolve(/warning: (\S+) is rolled back to .*: k0s restarts/.exec(line)?.[1]), ["restart"]);
         const [, name = ""] = /^(\S+): warning: .*ERASED/.exec(line) ?? [];
-        if (!this.machines.has(name)) this.add(this.resolve(name), REMOVAL);
+        // A successor may have the name of its dead predecessor, so the address decides.
+        const address = line.split(` ${name} (`)[1]?.replace(/\).*/s, "");
+        if (address !== undefined || !this.machines.has(name)) this.add(this.resolve(address ?? name), REMOVAL);
     }
 
     covers({ host, kind }: Disruption): boolean {
