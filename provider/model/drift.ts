@@ -17,6 +17,7 @@ const SENTENCES = {
     "upgrade-interrupted": ["an upgrade of k0s did not complete"],
     "maintenance-interrupted": ["the maintenance of this node did not complete"],
     "maintenance-pending": ["maintenance pending"],
+    unchecked: ["the host or its cluster could not be checked"],
 } as const satisfies Record<string, Wordings>;
 
 /** Starts the sentence of a pending upgrade, which goes on to name the versions. Reword it like `SENTENCES`. */

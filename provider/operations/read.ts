@@ -1,4 +1,4 @@
-import { otherDrift } from "../model/drift";
+import { driftOf, otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { InvalidYaml } from "../cluster/unusable-helper";
@@ -25,7 +25,6 @@ import { planUntilStable } from "./reconcile/plan-until-stable";
 import { logOf } from "./reconcile/target";
 import { checkLostDefaults } from "./reconcile/lost-defaults";
 
-const UNCHECKED_DRIFT = otherDrift("the host or its cluster could not be checked");
 const ONLY_CONTROLLER_DOWN_DRIFT = otherDrift("k0s is not responding on the cluster's only controller");
 const OTHER_CLUSTER_DRIFT = otherDrift("the host belongs to another cluster");
 
@@ -53,7 +52,7 @@ function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown): NodeOutpu
     }
     if (error instanceof LoneControllerError) return withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]);
     if (error instanceof OtherClusterError) return withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]);
-    return withDrift(outs, "unreachable", [UNCHECKED_DRIFT]);
+    return withDrift(outs, "unreachable", [driftOf("unchecked")]);
 }
 
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {

@@ -167,7 +167,11 @@ function repairEffect({ status, drift, role }: NodeOutputs): Announcement | unde
     if (status === "joining") return { text: "the interrupted join is resumed", impact: "restart" };
     if (selectRepairs(drift).length === 0) return undefined;
     const impact = repairImpactOf(drift);
-    if (impact === undefined) return { text: "checked and repaired, which may restart k0s", impact: "restart" };
+    const unknown = "checked and repaired, which may restart k0s";
+    // After a restore, the refresh may not find the cluster, and so cannot see that a controller must join again.
+    if (impact === undefined && role !== "worker" && hasDrift(drift, "unchecked"))
+        return { text: `${unknown}; ERASED and joined again if etcd no longer lists it`, impact: "erase" };
+    if (impact === undefined) return { text: unknown, impact: "restart" };
     const texts: Readonly<Record<Impact, string>> = {
         none: "repaired without a restart",
         runtime: "repaired; containerd restarts",

@@ -25,6 +25,7 @@ const RELEASED: readonly (readonly [release: string, sentence: string, kind: Dri
     ["0.5.0", "maintenance pending", "maintenance-pending"],
     ["0.7.0", "the node has not passed its health checks since its last change", "change-unverified"],
     ["0.11.0", "an earlier change of its k0s settings was rolled back", "settings-rolled-back"],
+    ["0.1.0", "the host or its cluster could not be checked", "unchecked"],
 ];
 const SENTENCES = RELEASED.map(([, sentence]) => sentence);
 
