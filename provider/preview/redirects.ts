@@ -4,6 +4,7 @@
  */
 import { isIP } from "node:net";
 import { rowLog } from "../basics/diagnostics";
+import { isLoopback } from "../decide/api-access/stranded-workers";
 import { haveCommonAddress, serverOfUrl } from "../model/addresses";
 import { asString, type RawObject } from "../model/raw-object";
 import { readField } from "../model/settings/config-fields";
@@ -15,6 +16,9 @@ export class RedirectReview {
     private readonly departing: RawObject[] = [];
     private unannounced: NodeOutputs[] = [];
 
+    /** `announced` receives the token of each worker whose redirect is announced. */
+    constructor(private readonly announced: Set<string | undefined>) {}
+
     addDeparting(controller: RawObject): void {
         this.departing.push(controller);
         const workers = this.unannounced;
@@ -22,33 +26,39 @@ export class RedirectReview {
         for (const worker of workers) this.addWorker(worker);
     }
 
-    /** Call for a worker whose own `Effect` does not name a redirect. */
+    /** Call after the worker's `diff`. */
     addWorker(worker: NodeOutputs): void {
-        const effect = this.effectOn(worker);
+        if (this.announced.has(worker.token)) return;
+        const effect = this.announce(worker);
         if (effect === undefined) this.unannounced.push(worker);
         else rowLog(diagnosticRowOf(worker), "info").line(`a controller leaves. Effect: ${effect}`);
     }
 
-    /** Conditional, because the controller may stay: a pool's `cluster` is unknown while its control plane changes. */
-    effectOn(worker: NodeOutputs, news: RawObject = { ...worker }): string | undefined {
+    /** Permits the worker's redirect if one may be due, and returns the effect that the caller must print. */
+    announce(worker: NodeOutputs, news: RawObject = { ...worker }): string | undefined {
+        const server = worker.role === "worker" ? this.findDepartingServer(worker, news) : undefined;
+        if (server === undefined) return undefined;
+        this.announced.add(worker.token);
+        // Conditional, because the controller may stay: a pool's `cluster` is unknown while its control plane changes.
+        return `k0s restarts to use another controller if ${server} is removed`;
+    }
+
+    private findDepartingServer(worker: NodeOutputs, news: RawObject): string | undefined {
         const server = serverOfUrl(worker.apiServer)?.host;
-        if (server === undefined || worker.role !== "worker") return undefined;
         const departing = this.departing.filter(({ clusterId = worker.clusterId }) => clusterId === worker.clusterId);
+        const unknownServer = departing.length > 0 ? "its API server" : undefined;
+        if (server === undefined) return unknownServer;
         const isAmong = (addresses: readonly unknown[]): boolean =>
             haveCommonAddress(
                 [server],
                 addresses.flatMap((address) => asString(address) ?? []),
             );
         const wasListed = isAmong(listedControllerHosts({ ...worker }));
-        if (wasListed && !isAmong(listedControllerHosts(news))) return describeRedirect(server);
-        if (isAmong(departing.flatMap(({ host, peerAddress }) => [host, peerAddress]))) return describeRedirect(server);
+        if (wasListed && !isAmong(listedControllerHosts(news))) return server;
+        if (isAmong(departing.flatMap(({ host, peerAddress }) => [host, peerAddress]))) return server;
         // Pulumi does not store the redirect that a controller's delete makes, so an unknown IP address may be outdated.
         const external = departing.map(({ k0sConfig }) => readField(k0sConfig, ["spec", "api", "externalAddress"]));
-        const stays = departing.length === 0 || wasListed || isAmong(["127.0.0.1", "::1", ...external]);
-        return stays || isIP(server) === 0 ? undefined : describeRedirect("its API server");
+        const stays = wasListed || isLoopback(server) || isAmong(external);
+        return stays || isIP(server) === 0 ? undefined : unknownServer;
     }
-}
-
-function describeRedirect(server: string): string {
-    return `k0s restarts to use another controller if ${server} is removed`;
 }

@@ -72,7 +72,7 @@ export function reviewOf(run: Run): ChangeReview {
 
 class ChangeReview {
     private readonly hostListReview: HostListReview;
-    private readonly redirects = new RedirectReview();
+    private readonly redirects: RedirectReview;
     /** The keys (`resourceKeyOf`) of the resources whose `check` has run. */
     private readonly reviewedResources = new Set<string>();
     /** The nodes that are deleted in a cascade, by resource key. */
@@ -86,6 +86,7 @@ class ChangeReview {
 
     constructor(private readonly run: Run) {
         this.hostListReview = new HostListReview(run);
+        this.redirects = new RedirectReview(run.outputs.announcedRedirects);
     }
 
     /** Reviews a resource after its `check`. `olds` holds its stored inputs. */
@@ -185,7 +186,7 @@ class ChangeReview {
         const revision = this.run.outputs.controllers.revisionOf(old.clusterId);
         return announceUpdate(old, news, changedInputs({ ...old }, news), {
             followsControllers: isBehind(old, revision, news["defaults"]),
-            redirect: this.redirects.effectOn(old, news),
+            redirect: this.redirects.announce(old, news),
         });
     }
 
@@ -199,8 +200,7 @@ class ChangeReview {
             return;
         }
         if (kind === "controller" && isReplaced) this.redirects.addDeparting({ ...old });
-        if (kind === "worker" && !isReplaced && (!result.changes || this.redirects.effectOn(old, news) === undefined))
-            this.redirects.addWorker(old);
+        if (kind === "worker" && !isReplaced) this.redirects.addWorker(old);
         // Pulumi also updates an unchanged resource if its last update has failed.
         if (!result.changes) this.run.outputs.announced.set(old.token, "none");
         else if (isReplaced) await this.reviewReplacement(kind, old, news, result, this.orderOf(news, result));

@@ -2,7 +2,7 @@ import type { NodeObject } from "../model/cluster";
 import type { ObservedOutputs } from "../model/outputs";
 import type { NodeOutputs } from "../state/outputs";
 import { ControllerStates } from "./controller-states";
-import type { Impact } from "../model/rollout/impact";
+import type { Announced, Impact } from "../model/rollout/impact";
 
 type NodeName = Pick<NodeObject, "name" | "machineId">;
 
@@ -17,6 +17,8 @@ export class KnownOutputs {
     readonly refreshed = new Map<string, ObservedOutputs>();
     /** By `token`: what `diff` has announced for a node that stays. */
     readonly announced = new Map<string | undefined, Impact>();
+    /** The tokens of the workers that may restart because their controller leaves. */
+    readonly announcedRedirects = new Set<string | undefined>();
     private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */
@@ -24,6 +26,10 @@ export class KnownOutputs {
         const key = keyOf(outs.clusterId, { name: outs.nodeName, machineId: outs.machineId ?? "" });
         const known = this.byNode.get(key) ?? { outs, wasStored: false };
         this.byNode.set(key, isResult ? { ...known, outs } : { ...known, wasStored: true });
+    }
+
+    announcedFor(token: string | undefined): Announced {
+        return { announced: this.announced.get(token), isRedirectAnnounced: this.announcedRedirects.has(token) };
     }
 
     findNode(clusterId: string, node: NodeName): NodeOutputs | undefined {

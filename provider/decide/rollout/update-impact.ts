@@ -6,7 +6,7 @@
 import { type Drift, otherDrift } from "../../model/drift";
 import { type HostFacts, RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { type Impact, isDynamicChange, worstImpact } from "../../model/rollout/impact";
+import { type Announced, type Impact, isDynamicChange, permits, worstImpact } from "../../model/rollout/impact";
 import { compareDeclaredSettings } from "../../model/settings/changes";
 import { settingsOf } from "../host/applied-inputs";
 import { ownershipMarkerOf } from "../identity/identity";
@@ -34,19 +34,18 @@ export function impactOf(
     inputs: NodeInputs,
 ): Impact {
     if (plan.kind !== "update-in-place") return plan.kind === "rebuild" || plan.resetsHost ? "erase" : "restart";
-    const { isPreventive: _, ...repair } = plan.repair;
+    const { repair } = plan;
     const changes = { ...plan.changes, settingsRestart: restartsForSettings(plan, inputs) };
-    const impacts = planChangeSequence({ ...plan, repair, changes }, inputs).map(
-        ({ disruption }): Impact => disruption,
-    );
+    const impacts = planChangeSequence({ ...plan, changes }, inputs).map(({ disruption }): Impact => disruption);
     if (plan.drain) impacts.push("drain");
-    if (repair.staleApiServer !== undefined && !precedesRemoval(plan.repair)) impacts.push("restart");
+    if (repair.staleApiServer !== undefined) impacts.push("restart");
     return worstImpact(repair.action === "start" ? impacts.filter((impact) => impact === "reboot") : impacts);
 }
 
-/** A controller's departure announces the redirects of its workers, which permit no other work (preview/redirects.ts). */
-export function precedesRemoval({ isPreventive, staleApiServer }: Repair): boolean {
-    return isPreventive === true && staleApiServer?.isRetired !== true;
+/** The most that an update with this repair may do. An announced redirect permits a restart only if it takes place. */
+export function announcedImpact({ announced, isRedirectAnnounced }: Announced, repair?: Repair): Impact | undefined {
+    const redirects = isRedirectAnnounced === true && repair?.staleApiServer !== undefined;
+    return redirects && !permits(announced, "restart") ? "restart" : announced;
 }
 
 function restartsForSettings(

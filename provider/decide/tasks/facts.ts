@@ -29,7 +29,7 @@ import type { RepairSituation } from "../repair/repair-plan";
 import type { ApiAccess } from "../api-access/stranded-workers";
 import { hasUnverifiedChange } from "../rollout/unfinished-update";
 import { isOtherMachine } from "../identity/identity";
-import type { Impact } from "../../model/rollout/impact";
+import type { Announced } from "../../model/rollout/impact";
 
 /** The observed part of the facts: the state of the host and the cluster, from one round of probes. */
 export interface Situation {
@@ -86,9 +86,7 @@ export interface Facts extends Situation {
 }
 
 /** What has happened so far in this Pulumi run. All node operations of a run share one provider process. */
-export interface RunFacts {
-    /** What this node's `diff` has announced, which its update must not exceed (safety.md 42). */
-    readonly announced?: Impact | undefined;
+export interface RunFacts extends Announced {
     /** This node is a replacement, and the run has already removed the old node (the "predecessor"). */
     readonly hasRemovedPredecessor: boolean;
     /** The address of another machine that is joining with the host's machine ID. */

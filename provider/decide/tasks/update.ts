@@ -42,8 +42,8 @@ import {
 } from "./facts";
 import { type RemovalDecision, refuseIfRemovingHelper } from "./remove";
 import { addressOfNode } from "../join/future-joins";
-import { type Impact, permits } from "../../model/rollout/impact";
-import { impactOf, refuseUnannounced } from "../rollout/update-impact";
+import { type Impact, mayRedirect, permits } from "../../model/rollout/impact";
+import { announcedImpact, impactOf, refuseUnannounced } from "../rollout/update-impact";
 
 /**
  * An in-place update. `TurnPlan` describes the node's part (its "turn") in a rolling restart, upgrade or maintenance.
@@ -76,7 +76,8 @@ export function decideRepair(facts: Facts, previous = facts.inputs, limit?: Impa
     const { host, cluster, inputs, api, run } = facts;
     // If this run removes the controller that a worker uses as its API server, the worker must be pointed at another
     // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
-    const shouldRedirect = inputs.role === "worker" && !run.mayStrandWorkers;
+    // A redirect that has not been announced yet is left to that controller's delete.
+    const shouldRedirect = inputs.role === "worker" && !run.mayStrandWorkers && mayRedirect(run);
     const departing = shouldRedirect ? departingControllers(cluster, inputs.owner, run.departures) : [];
     // Until its `diff`, a controller with a new `host` may prove to be the same machine.
     const undecidedOwners = run.departures.declaredNodes
@@ -158,7 +159,8 @@ function decideAnnouncedUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | 
     const mayLeaveEdits = whole.kind === "update-in-place" && isNodeWorking(whole.repair);
     const plan = mayLeaveEdits && !permits(announced, "restart") ? decideNodeUpdate(facts, edit, announced) : whole;
     if (isRefusal(plan)) return plan;
-    if (!permits(announced, impactOf(plan, facts.requested)))
+    const limit = announcedImpact(facts.run, plan.kind === "update-in-place" ? plan.repair : undefined);
+    if (!permits(limit, impactOf(plan, facts.requested)))
         return { ...refuseUnannounced(whole.drift, impact), ...recheckOf(whole) };
     const postponed = whole.drift
         .filter(({ message }) => plan.drift.every((repaired) => repaired.message !== message))

@@ -10,9 +10,20 @@ export const IMPACTS = ["none", "runtime", "restart", "drain", "reboot", "erase"
 
 export type Impact = (typeof IMPACTS)[number];
 
+/** What the preview has said of a node, which its update must not exceed. */
+export interface Announced {
+    readonly announced?: Impact | undefined;
+    /** The worker may restart in order to use another controller, in place of one that leaves. */
+    readonly isRedirectAnnounced?: boolean;
+}
+
 /** `announced` is undefined outside a Pulumi update, as in `inspect`, where a plan has no limit. */
 export function permits(announced: Impact | undefined, needed: Impact): boolean {
     return announced === undefined || IMPACTS.indexOf(needed) <= IMPACTS.indexOf(announced);
+}
+
+export function mayRedirect({ announced, isRedirectAnnounced }: Announced): boolean {
+    return isRedirectAnnounced === true || permits(announced, "restart");
 }
 
 export function worstImpact(impacts: readonly Impact[]): Impact {

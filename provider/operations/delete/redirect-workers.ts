@@ -10,13 +10,17 @@ import type { NodeObject } from "../../model/cluster";
 import { buildNodeUrn } from "../../model/program/owner";
 import { findSpared } from "../../model/program/selection";
 import { containsCiphertext } from "../../model/program/stack-state";
+import { mayRedirect } from "../../model/rollout/impact";
 import { guessConnection } from "../../run/sibling-connection";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { StoredNode } from "../reconcile/session";
 import { readStoredOutputs, readStoredResources } from "../reconcile/stored-outputs";
+import { logOf } from "../reconcile/target";
 import { redirectWorker } from "../update/rolling-update";
+
+const UNANNOUNCED = "is not redirected, because the preview has not announced its restart: run `pulumi up --refresh`";
 
 /** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
 export function redirectAndRetry(controller: StoredNode, refusal: Refusal): RetryRequest | undefined {
@@ -33,12 +37,13 @@ export function redirectAndRetry(controller: StoredNode, refusal: Refusal): Retr
 }
 
 async function redirectWorkers(controller: StoredNode, workers: readonly NodeObject[]): Promise<undefined> {
-    const { run, state } = controller;
+    const { run, state, inputs } = controller;
     await settleAll(
         ...workers.map(async (node) => {
             const worker = run.outputs.findNode(state.clusterId ?? "", node) ?? (await readUnseen(controller, node));
-            if (worker !== undefined && (await isInRun(controller, worker)) && !containsCiphertext(worker))
-                await redirectWorker(run, worker);
+            if (worker === undefined || !(await isInRun(controller, worker)) || containsCiphertext(worker)) return;
+            if (mayRedirect(run.outputs.announcedFor(worker.token))) await redirectWorker(run, worker);
+            else logOf(inputs).warn(`${node.name} ${UNANNOUNCED}`);
         }),
     );
 }

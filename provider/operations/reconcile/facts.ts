@@ -162,7 +162,7 @@ export function buildFacts(
             ...omitUndefined({ externalAddress: externalHostOf(config) }),
         },
         run: {
-            announced: run.outputs.announced.get(state.token),
+            ...run.outputs.announcedFor(state.token),
             // The predecessor is the node that this node replaces.
             hasRemovedPredecessor: run.replacementTurns.hasRemoved(inputs),
             // Another machine that is joining with the same machine ID, such as a cloned VM.

@@ -41,7 +41,7 @@ import { finishOperation } from "../observed-outputs";
 import { hostOperationOf } from "../reconcile/operation";
 import { isConnectionLost } from "../reconcile/retry-policy";
 import type { ReconcileRound } from "../reconcile/task";
-import { postponedWarning } from "../../decide/rollout/update-impact";
+import { announcedImpact, postponedWarning } from "../../decide/rollout/update-impact";
 import { permits } from "../../model/rollout/impact";
 
 /** API servers can fail their health check briefly after another controller's restart. */
@@ -129,7 +129,7 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     // While an upgrade is pending, `facts.inputs` may still have the old k0s version. `facts.requested` has the inputs
     // exactly as the program specifies them.
     const inputs = hasUpgradeOrMaintenance(plan) ? facts.requested : facts.inputs;
-    const keepsRunning = !permits(facts.run.announced, "restart") && plan.repair.action !== "start";
+    const keepsRunning = !permits(announcedImpact(facts.run, plan.repair), "restart") && plan.repair.action !== "start";
     return hostOperationOf(
         {
             ...round,

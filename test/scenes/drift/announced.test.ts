@@ -159,6 +159,18 @@ describeScenes("an update does only what its diff announced", __filename, [
         },
     },
     {
+        title: "a worker that its dead controller has cut off is redirected by the run that replaces that controller",
+        start: { ...START, cp: "c1 c2 c3", balancer: "none" },
+        async play(scene) {
+            const c1 = scene.sim.getHost("c1");
+            c1.powerOff();
+            await scene.wait(600);
+            await scene.up({ cp: "c4 c2 c3" }, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: c1.address } });
+            assert.match(scene.log.join("\n"), /w1: .*Effect: k0s restarts to use another controller/);
+            assert.deepEqual([scene.usable.includes("w1"), storedDrift(scene)], [true, []]);
+        },
+    },
+    {
         title: "two replacements of a controller in a row each announce the restart of the worker that uses it",
         start: { ...START, balancer: "none" },
         async play(scene) {
