@@ -1,4 +1,5 @@
 import { InputError } from "../basics/errors";
+import { nameOfUrn } from "../model/program/selection";
 import { objectOrEmpty, isObject, stringify } from "../model/raw-object";
 import { assertSupportedSchema } from "../state/migrations";
 import { type NodeOutputs, readNodeOutputs } from "../state/outputs";
@@ -26,7 +27,7 @@ export function parseStackNodes(text: string): StackNode[] {
     return nodes.map(({ urn, outputs }) => {
         const outs = objectOrEmpty(unwrapSecrets(outputs));
         assertSupportedSchema(outs);
-        return { name: stringify(urn).split("::").at(-1) ?? "", outs: readNodeOutputs(outs) };
+        return { name: nameOfUrn(stringify(urn)), outs: readNodeOutputs(outs) };
     });
 }
 

@@ -1,5 +1,5 @@
 import { type RawObject, isObject } from "../model/raw-object";
-import { formatOwner, parseOwner } from "../model/program/owner";
+import { parseOwner } from "../model/program/owner";
 
 /**
  * Defaults that have changed, with the values that earlier releases stored. The state does not distinguish a default
@@ -41,6 +41,8 @@ export function withCurrentDefaults(storedInputs: RawObject, programInputs: RawO
  */
 export function migrateOwner({ owner, origin }: RawObject, programInputs: RawObject): unknown {
     const currentOwner = programInputs["owner"];
-    if (origin !== undefined || typeof currentOwner !== "string") return owner;
-    return owner === formatOwner({ ...parseOwner(currentOwner), parents: "" }) ? currentOwner : owner;
+    if (typeof currentOwner !== "string") return owner;
+    const { stack, parents, name } = parseOwner(currentOwner);
+    // Releases up to 0.12.0 wrote no separator before a name that contains `::`.
+    return owner === `${stack}/${name}` && (origin === undefined || parents === "") ? currentOwner : owner;
 }

@@ -12,8 +12,13 @@ export interface OwnerParts {
     readonly name: string;
 }
 
+/** A name whose only `::` is part of an IPv6 address, such as `2001:db8::2` or `worker-fd00::2`. */
+const IPV6_NAME = /^([^:$]*[-_./[])?([\da-f]{1,4}(:[\da-f]{1,4})*)?::([\da-f]{1,4}(:[\da-f]{1,4})*)?([-_.\]][^:]*)?$/i;
+
+/** A name without parents follows an empty `::` if its own `::` would be read as the end of the parents. */
 export function formatOwner({ stack, parents, name }: OwnerParts): string {
-    return `${stack}/${parents === "" ? "" : `${parents}::`}${name}`;
+    const needsSeparator = parents !== "" || (name.includes("::") && !IPV6_NAME.test(name));
+    return `${stack}/${needsSeparator ? `${parents}::` : ""}${name}`;
 }
 
 /** `organisation/project/stack`. */
@@ -29,7 +34,7 @@ export function parseOwner(owner: string): OwnerParts {
     const stack = stackOfOwner(owner);
     const resourcePath = owner.slice(stack.length + 1);
     const separatorIndex = resourcePath.indexOf("::");
-    if (separatorIndex < 0) return { stack, parents: "", name: resourcePath };
+    if (separatorIndex < 0 || IPV6_NAME.test(resourcePath)) return { stack, parents: "", name: resourcePath };
     return { stack, parents: resourcePath.slice(0, separatorIndex), name: resourcePath.slice(separatorIndex + 2) };
 }
 
