@@ -77,6 +77,8 @@ export interface AutopilotPlanObject {
     readonly name: string;
     /** Empty until k0s's autopilot has reconciled the Plan. */
     readonly state: string;
+    /** When the Plan was created, or one of its nodes last changed its state, in milliseconds since 1970. */
+    readonly advancedAt?: number;
 }
 
 /** A Plan of the system-upgrade-controller (`upgrade.cattle.io`). */

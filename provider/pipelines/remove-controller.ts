@@ -12,6 +12,7 @@
  * - "object-first", for a running controller whose member is already gone: delete the EtcdMember, then drain.
  */
 import { findAlreadyRemovedMember } from "../decide/removal/finish-removal";
+import { controllerVersions } from "../decide/upgrade/controller-versions";
 import type { RemovePlan } from "../decide/plans/plan";
 import { omitUndefined } from "../basics/omit-undefined";
 import type { DepartedController } from "../decide/dead-nodes/controller-lease";
@@ -117,7 +118,8 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
     const hasDiedDuringDrain = watch?.hasStopped === true;
     // During an upgrade, remove the member through etcd's API, because k0s's leave protocol differs between versions
     // (observed.md 11).
-    const mustRemoveById = hasDiedDuringDrain || clusterFacts.upgrade !== undefined;
+    const mustRemoveById =
+        hasDiedDuringDrain || clusterFacts.upgrade !== undefined || controllerVersions(clusterFacts).length > 1;
     return [
         // The cluster lock is a Lease. Extend it, because the API may be unavailable for renewals while the member
         // leaves. `tearDown` restores the normal duration.

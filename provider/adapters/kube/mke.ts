@@ -107,7 +107,15 @@ export class MkeClient implements MkeKube {
     async plans(): Promise<readonly AutopilotPlanObject[]> {
         return this.requester.listCustom(PLANS, (json) => {
             const plan = JsonReader.of(json);
-            return { name: nameOf(plan), state: plan.object("status").string("state") ?? "" };
+            const status = plan.object("status");
+            const times = status
+                .list("commands")
+                .flatMap((command) => [command.object("k0supdate"), command.object("airgapupdate")])
+                .flatMap((update) => [...update.list("controllers"), ...update.list("workers")])
+                .map((target) => target.time("lastUpdatedTimestamp"))
+                .concat(plan.object("metadata").time("creationTimestamp"));
+            const advancedAt = Math.max(...times.map((time) => Date.parse(time ?? "") || 0));
+            return { name: nameOf(plan), state: status.string("state") ?? "", advancedAt };
         });
     }
 

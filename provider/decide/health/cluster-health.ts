@@ -14,6 +14,7 @@ import { isNodeOfMember } from "../../model/membership/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 import type { Obstacle } from "../../model/checks/obstacle";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
+import { areWithinSkew } from "../upgrade/controller-versions";
 import { assessLiveness } from "../dead-nodes/liveness";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
@@ -248,11 +249,12 @@ export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">
 
 /**
  * Reports controllers whose k0s version differs from that of `helperController`, the controller through which the
- * cluster was read. While pulumi-mke upgrades the controllers, all versions of that upgrade are allowed. Ignores the
- * ControlNodes of former members, which k0s never deletes.
+ * cluster was read. While pulumi-mke upgrades the controllers, all versions of that upgrade are allowed. So are any
+ * versions within k0s's skew, except on MKE, whose upgrades only mkectl can finish. Ignores the ControlNodes of former
+ * members, which k0s never deletes.
  */
 export function versionProblems(
-    { controlNodes, members, helperController, upgrade }: ClusterFacts,
+    { controlNodes, members, helperController, upgrade, mke }: ClusterFacts,
     exemptions: HealthExemptions,
 ): Problem[] {
     const allowedVersions =
@@ -263,6 +265,8 @@ export function versionProblems(
     const otherControllers = controlNodes.filter(
         ({ name, addresses }) => !exemptions.nodeNames.includes(name) && haveCommonAddress(addresses, peers),
     );
+    const versions = otherControllers.flatMap(({ k0sVersion }) => k0sVersion ?? []);
+    if (!mke && areWithinSkew([helperController.k0sVersion, ...versions])) return [];
     return otherControllers
         .filter(({ k0sVersion }) => k0sVersion !== undefined && !allowedVersions.includes(k0sVersion))
         .map(({ name, k0sVersion }) =>

@@ -7,9 +7,9 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../health/cluster-health";
 import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/versions/k0s-version";
-import { type UpgradePathInputs, upgradeTarget } from "../../model/versions/upgrade";
+import type { UpgradePathInputs } from "../../model/versions/upgrade";
 import { upgradeProblem } from "../upgrade/plan-upgrade";
-import { learnerMayStall } from "../upgrade/upgrade-by-join";
+import { joinTarget, learnerMayStall } from "../upgrade/upgrade-by-join";
 import { oldestControllerVersion } from "../upgrade/controller-versions";
 import { hasControllerKubelet } from "../../model/membership/node-identity";
 
@@ -30,7 +30,7 @@ export interface VersionFacts {
 interface PlannedInstall {
     readonly kind: NodeKind;
     readonly version: string;
-    /** True if the program requests an upgrade to this version, with `k0s.version` and `upgrade: "in-place"`. */
+    /** True if the node may join with this version beside older controllers. See `joinTarget`. */
     readonly isUpgradeTarget?: boolean;
     /** The part of the `k0s` input that permits an upgrade to a minor version that pulumi-mke does not know. */
     readonly k0s?: UpgradePathInputs["k0s"];
@@ -38,23 +38,32 @@ interface PlannedInstall {
 
 export function plannedInstallOf(
     inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">,
-    { helperController }: ClusterFacts,
+    cluster: ClusterFacts,
 ): PlannedInstall {
     // Default to the version of the helper, the existing controller through which the cluster is accessed.
-    const version = inputs.k0s.version ?? helperController.k0sVersion;
+    const version = inputs.k0s.version ?? cluster.helperController.k0sVersion;
     return {
         kind: nodeKindOf(inputs.role),
         version,
-        isUpgradeTarget: version === upgradeTarget(inputs),
+        isUpgradeTarget: version === joinTarget(inputs, cluster),
         k0s: inputs.k0s,
     };
 }
 
 /**
  * Terminal states of a k0s autopilot plan. Autopilot processes only plans that are `Schedulable`, `SchedulableWait` or
- * have no state (k0s 1.36.3, pkg/autopilot/controller/plans). `Warning` is not terminal: it marks a step for a retry.
+ * have no state (k0s 1.32.1 to 1.36.3, pkg/autopilot/controller/plans). `InconsistentTargets` and `MissingSignalNode`
+ * occur up to k0s 1.32.11, 1.33.7 and 1.34.3, but a plan outlives later upgrades.
  */
-const TERMINAL_STATES = new Set(["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"]);
+const TERMINAL_STATES = new Set([
+    "Completed",
+    "IncompleteTargets",
+    "Restricted",
+    "ApplyFailed",
+    "Warning",
+    "InconsistentTargets",
+    "MissingSignalNode",
+]);
 
 /** The MKE version of a control plane Node (docs.mirantis.com, "Obtain the version of the current cluster"). */
 export const MKE_VERSION_LABEL = "mke/version";

@@ -3,9 +3,12 @@
  * working on the host, while another tool is upgrading the cluster, or if versions conflict. They block every
  * operation, repairs included (safety.md 22).
  */
+import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
 import { type VersionFacts, versionConflicts, unfinishedPlans } from "../host/component-versions";
+import { versionProblems } from "../health/cluster-health";
+import { controllerVersions } from "../upgrade/controller-versions";
 import { refuse, type Refusal } from "./refusal";
 import { START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
 
@@ -36,6 +39,29 @@ export function refuseVersionConflicts(versions: VersionFacts): Refusal | undefi
         ...refuse(conflicts.join("; "), [], "version-mismatch"),
         advice: versionConflictAdvice(unfinishedPlans(versions.autopilotPlans)),
     };
+}
+
+/** An unfinished autopilot plan counts as stalled after this many minutes without progress. */
+const STALLED_MINUTES = 10;
+
+/** Warns of an autopilot plan that has stalled, and of mixed controller versions that no upgrade explains. */
+export function upgradeWarnings(cluster: ClusterFacts, autopilotPlans: readonly AutopilotPlanObject[]): string[] {
+    const plans = unfinishedPlans(autopilotPlans);
+    const versions = controllerVersions(cluster);
+    const isRefused = versionProblems(cluster, { nodeNames: [], memberIds: [] }).length > 0;
+    if (plans.length === 0 && versions.length > 1 && (cluster.upgrade === undefined || isRefused)) {
+        const advice = isRefused
+            ? "Until they match, every join, removal, repair and change of settings is refused"
+            : `To finish the upgrade, set \`k0s.version\` to ${versions.at(-1)} with \`upgrade: "in-place"\``;
+        return [`the controllers run k0s ${versions.join(" and ")}, although no upgrade is running. ${advice}`];
+    }
+    return plans
+        .filter(({ advancedAt = cluster.now }) => cluster.now - advancedAt > STALLED_MINUTES * 60_000)
+        .map(
+            ({ name }) =>
+                `autopilot plan ${name} has not advanced for over ${STALLED_MINUTES} minutes, and blocks every join, removal and ` +
+                `repair. If it is stuck, cancel it from a controller: \`k0s kubectl delete plan ${name}\``,
+        );
 }
 
 /**

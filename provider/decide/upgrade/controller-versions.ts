@@ -1,6 +1,6 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
-import { compareVersions, isOlder } from "../../model/versions/k0s-version";
+import { compareVersions, isOlder, minorsBehind, parseVersion } from "../../model/versions/k0s-version";
 
 /** The k0s version that the etcd member's ControlNode (k0s's custom resource for a controller) reports. */
 export function versionOfMember(
@@ -11,6 +11,14 @@ export function versionOfMember(
         controlNodes.find(({ name }) => name === member.name.toLowerCase()) ??
         controlNodes.find(({ addresses }) => haveCommonAddress(addresses, member.peerHosts));
     return controlNode?.k0sVersion;
+}
+
+/** True if controllers of these versions may run side by side: they are at most one minor version apart. */
+export function areWithinSkew(versions: readonly string[]): boolean {
+    return versions.every(
+        (version) =>
+            parseVersion(version) !== undefined && versions.every((other) => minorsBehind(version, other) <= 1),
+    );
 }
 
 /** The distinct versions that controllers report, oldest first. */
@@ -31,11 +39,12 @@ export function hasHelperBeenUpgraded(cluster: ClusterFacts): boolean {
 }
 
 /**
- * The version that a new node is compared with. During an upgrade, this is the oldest version among the healthy
+ * The version that a new node is compared with. During any tool's upgrade, this is the oldest version among the healthy
  * controllers. Otherwise it is the helper's version.
  */
 export function oldestControllerVersion(cluster: ClusterFacts): string {
     const members = cluster.members.filter(({ health }) => health === "healthy");
-    const [oldest] = cluster.upgrade === undefined ? [] : controllerVersions({ ...cluster, members });
+    const versions = controllerVersions({ ...cluster, members });
+    const [oldest] = cluster.upgrade === undefined && versions.length < 2 ? [] : versions;
     return oldest ?? cluster.helperController.k0sVersion;
 }

@@ -19,12 +19,21 @@ type JoiningNodeInputs = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
 export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstController">;
 
 /**
+ * The version with which a node may join although some controllers are older: its `upgradeTarget`, or a version that a
+ * controller already runs. So a replacement can finish an upgrade without `upgrade: "in-place"`, but cannot start one.
+ */
+export function joinTarget(inputs: JoiningNodeInputs, cluster: ClusterFacts): string | undefined {
+    const version = inputs.k0s.version ?? cluster.helperController.k0sVersion;
+    return controllerVersions(cluster).includes(version) ? version : upgradeTarget(inputs);
+}
+
+/**
  * Returns the upgrade that this join performs, if the node is a controller with a newer k0s than an existing
  * controller. `isFirstController` means that no controller runs the new version yet.
  */
 export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts): UpgradeByJoin | undefined {
     const from = oldestControllerVersion(cluster);
-    const to = upgradeTarget(inputs);
+    const to = joinTarget(inputs, cluster);
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
     return { from, to, binary: inputs.k0s.installPath, isFirstController: !controllerVersions(cluster).includes(to) };
 }
@@ -49,7 +58,7 @@ export function needsOlderHelper(inputs: JoiningNodeInputs, cluster: ClusterFact
     if (helperVersion === oldestVersion) return false;
     // The controllers run mixed versions, say 1.35 and 1.36, and the helper runs 1.36. A node that does not request
     // 1.36 must join through a 1.35 controller.
-    if (helperVersion !== upgradeTarget(inputs)) return true;
+    if (helperVersion !== inputs.k0s.version) return true;
     // The node requests the helper's version. A worker still needs an older helper if the worker would be a minor
     // version ahead of any controller. A controller needs an older helper if it might never be promoted to etcd voter.
     return inputs.role === "worker" ? minorsBehind(oldestVersion, helperVersion) > 0 : learnerMayStall(cluster);

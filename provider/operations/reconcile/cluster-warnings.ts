@@ -1,10 +1,9 @@
 import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
 import { documentPath } from "../../basics/docs-path";
-import { unfinishedPlans } from "../../decide/host/component-versions";
+import { upgradeWarnings } from "../../decide/plans/guards";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
 import { blameApiServers } from "../../decide/health/api-server";
-import { versionProblems } from "../../decide/health/cluster-health";
 import { controllerVersions } from "../../decide/upgrade/controller-versions";
 import { collectReasons, failingChecks } from "../../decide/health/health";
 import { type Facts, ownHostOf } from "../../decide/tasks/facts";
@@ -31,14 +30,12 @@ export async function probeClusterWarnings(
     return [...(isWorker ? address : select("address", address)), ...components, ...select("versions", versions)];
 }
 
-/** Warns if the controllers' versions differ, unless an upgrade explains it. */
-async function checkVersions({ cluster: { kube } }: Session, { cluster, inputs }: Facts): Promise<string[]> {
-    if (inputs.role === "worker" || versionProblems(cluster, { nodeNames: [], memberIds: [] }).length === 0) return [];
-    if (unfinishedPlans((await bestEffort(kube.mke.plans())) ?? []).length > 0) return [];
-    return [
-        `the controllers run k0s ${controllerVersions(cluster).join(" and ")}, although no upgrade is running. Until they match, ` +
-            `every join, removal, repair and change of settings is refused; see ${documentPath("runbook.md")}#version-mismatch`,
-    ];
+/** Runs once for each cluster, and also on each controller while their versions differ. */
+async function checkVersions({ run, cluster: { kube } }: Session, { cluster, inputs }: Facts): Promise<string[]> {
+    const isAffected = inputs.role !== "worker" && controllerVersions(cluster).length > 1;
+    if (!isFirstInRun(run, cluster.helperController.clusterId, "plans") && !isAffected) return [];
+    const warnings = upgradeWarnings(cluster, (await bestEffort(kube.mke.plans())) ?? []);
+    return warnings.map((warning) => `${warning}; see ${documentPath("runbook.md")}#version-mismatch`);
 }
 
 /**

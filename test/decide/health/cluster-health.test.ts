@@ -150,9 +150,9 @@ describe("the health of a cluster", () => {
         assert.deepEqual(problems({ nodes, members }, { nodeNames: ["c3"], memberIds: [memberId("c3")] }), []);
     });
 
-    it("refuses mixed controller versions, but ignores a former controller's ControlNode", () => {
-        const old = { k0sVersion: "v1.35.4+k0s.0" };
-        const what = "controller c2 runs k0s v1.35.4+k0s.0, but c1 runs v1.36.3+k0s.2";
+    it("refuses controller versions beyond k0s's skew, but ignores a former controller's ControlNode", () => {
+        const old = { k0sVersion: "v1.34.4+k0s.0" };
+        const what = "controller c2 runs k0s v1.34.4+k0s.0, but c1 runs v1.36.3+k0s.2";
         assert.deepEqual(problems({ controlNodes: [controlNode("c2", old)] }), [[what, false, "version-mismatch"]]);
         assert.deepEqual(problems({ controlNodes: [controlNode("c9", old)] }), []);
     });

@@ -56,13 +56,18 @@ const CASES: readonly [string, Partial<VersionFacts>, RegExp | undefined][] = [
     ["a removal from an older cluster", { cluster: ofVersion("v1.31.9+k0s.0") }, undefined],
     ["a worker whose version says nothing", installs("worker", "latest"), /cannot be compared/],
     [
-        "a controller that differs",
+        "a controller that is one minor version behind",
         { cluster: cluster({ controlNodes: [controlNode("c2", { k0sVersion: "v1.35.4+k0s.0" })] }) },
+        undefined,
+    ],
+    [
+        "an MKE controller that differs",
+        { cluster: cluster({ mke: true, controlNodes: [controlNode("c2", { k0sVersion: "v1.35.4+k0s.0" })] }) },
         /controller c2 runs k0s v1\.35\.4/,
     ],
     [
         "the target itself differing",
-        { nodeName: "c2", cluster: cluster({ controlNodes: [controlNode("c2", { k0sVersion: "v1.35.4+k0s.0" })] }) },
+        { nodeName: "c2", cluster: cluster({ controlNodes: [controlNode("c2", { k0sVersion: "v1.34.4+k0s.0" })] }) },
         undefined,
     ],
     [

@@ -132,11 +132,12 @@ describe("planning an upgrade", () => {
         );
     });
 
-    it("tolerates only the controller versions in a valid record", () => {
+    it("tolerates only the controller versions in a valid record on MKE", () => {
         const problems = (text: string): number => {
             const upgrade = parseUpgradeRecord({ [CLUSTER_UPGRADE_ANNOTATION]: text });
             const facts = {
                 ...BASE,
+                mke: true,
                 controlNodes: [controlNode("c2", { k0sVersion: TARGET })],
                 ...(upgrade && { upgrade }),
             };

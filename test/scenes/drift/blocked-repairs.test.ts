@@ -79,21 +79,17 @@ describeScenes("drift whose repair would be refused", __filename, [
         },
     },
     {
-        title: "a disabled service is only reported while the controllers' versions differ",
+        title: "a disabled service is repaired although the controllers' versions differ",
         start: { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } },
         async play(scene) {
-            const upgrade = async (name: string): Promise<void> => {
-                const host = scene.sim.getHost(name);
-                installK0sBinary(host.files, NEWER);
-                host.stopService();
-                host.startService();
-                await scene.wait(90);
-            };
-            await upgrade("c2");
+            const c2 = scene.sim.getHost("c2");
+            installK0sBinary(c2.files, NEWER);
+            c2.stopService();
+            c2.startService();
+            await scene.wait(90);
             unitOf(scene.sim.getHost("w1")).enabled = false;
-            assert.match(await refreshAndUp(scene), /^w1: not repaired by up: k0sworker is not enabled[^\n]*$/);
-            for (const name of ["c1", "c3"]) await upgrade(name);
             assert.equal(await refreshAndUp(scene), "");
+            assert.ok(unitOf(scene.sim.getHost("w1")).enabled);
         },
     },
     {
