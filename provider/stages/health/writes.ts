@@ -11,8 +11,8 @@ import { Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
 import { isHarmlessStop, isWriteOutage } from "../../decide/settings/write-outage";
-import type { WriteFailure } from "../../model/settings/restore-point";
-import type { HostContext } from "../operation";
+import type { RestorePoint, WriteFailure, WriteWatch } from "../../model/settings/restore-point";
+import type { HostContext, HostOperation } from "../operation";
 import { stage } from "../stage";
 
 type Controller = Pick<HostContext, "target" | "inputs" | "progress" | "log">;
@@ -65,10 +65,8 @@ async function tryWrite(controller: Controller, { disarms = false } = {}): Promi
         return undefined;
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
-        const rejects =
-            error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
         return {
-            kind: `${server}-${rejects ? "rejects" : "down"}`,
+            kind: `${server}-${isRejection(error) ? "rejects" : "down"}`,
             reason: error.details.what,
             startedAt,
             at: performance.now(),
@@ -105,6 +103,35 @@ export async function checkWrites(
 /** The API server reloads some files while it runs, such as that of `authorization-config`. */
 export async function requireWritesAfterReload(controller: Controller): Promise<void> {
     if (controller.progress.writeWatch !== undefined) await sleep(RELOAD_TIME).then(() => requireWrites(controller));
+}
+
+/** Begins a new watch, and waits for its verdict. Returns the error if that is an outage. */
+export async function findOutage(
+    controller: Controller,
+    point: RestorePoint,
+    { isRestored }: Pick<WriteWatch, "isRestored">,
+): Promise<CommandError | undefined> {
+    controller.progress.writeWatch = { point, isRestored, failures: [] };
+    const outcome = await requireWrites(controller).catch((error: unknown) => error);
+    return outcome instanceof CommandError ? outcome : undefined;
+}
+
+/** Why a joining controller rejects writes. Only its own settings can make it differ from the helper controller. */
+export async function findJoinerRejection(joiner: HostOperation): Promise<string | undefined> {
+    const { inputs, cluster } = joiner;
+    const settings = [inputs.k0sConfig ?? {}, inputs.installFlags, inputs.environment];
+    const failure = settings.some((values) => Object.keys(values).length > 0) ? await tryWrite(joiner) : undefined;
+    if (!failure?.kind.endsWith("rejects")) return undefined;
+    // An admission policy of the cluster may reject the test through any controller.
+    const isGeneral = await cluster.kube.testWrite().then(() => false, isRejection);
+    return isGeneral
+        ? undefined
+        : `its settings make it reject writes: ${redactComponentMessage(failure.reason, inputs)}`;
+}
+
+function isRejection(error: unknown): boolean {
+    if (!(error instanceof MkeError)) throw error;
+    return error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
 }
 
 /** Waits for a verdict, and throws in an outage. An etcd that is down without causing one is left to the other checks. */

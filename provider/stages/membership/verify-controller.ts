@@ -3,6 +3,7 @@ import { connectKube } from "../../adapters/kube/client";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
+import { findJoinerRejection } from "../health/writes";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 
@@ -65,7 +66,7 @@ export const waitForEtcdMemberObject = stage(
     },
 );
 
-/** Waits until the new controller's API server is ready, and verifies its cluster ID (the UID of `kube-system`). */
+/** Waits until the new controller's API server is ready and accepts writes, and verifies its cluster ID (the UID of `kube-system`). */
 export const waitForApi = stage(
     "waiting for the API server",
     ({ timeouts }) => timeouts.api,
@@ -91,12 +92,13 @@ export const waitForApi = stage(
 /**
  * Reads the API server's address on every attempt, because k0s may have just started with a different configuration.
  */
-async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
-    const kube = await connectKube(target, inputs.dataDir, deadline);
+async function readClusterId(operation: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
+    const kube = await connectKube(operation.target, operation.inputs.dataDir, deadline);
     try {
-        return (await kube.isReady("/readyz"))
-            ? { done: await kube.clusterId() }
-            : { pendingReason: "/readyz is not ok" };
+        const pendingReason = (await kube.isReady("/readyz"))
+            ? await findJoinerRejection(operation)
+            : "/readyz is not ok";
+        return pendingReason === undefined ? { done: await kube.clusterId() } : { pendingReason };
     } finally {
         kube.close();
     }
