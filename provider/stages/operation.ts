@@ -19,7 +19,7 @@ import type { FinishedMove, PlannedMove } from "../model/drains/volume-moves";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import type { ClaimToRecreate } from "../model/drains/workloads";
 import type { Handover } from "../model/drains/handover";
-import type { WriteWatch } from "../model/settings/restore-point";
+import type { FinishedChange, WriteWatch } from "../model/settings/restore-point";
 
 /**
  * The context that all steps ("stages") of a node's create, update or delete share.
@@ -141,6 +141,8 @@ export interface Peers {
     listControllers(including?: "queued"): PeerController[];
     /** Whether this run may still update another controller. */
     hasPendingControllers(): boolean;
+    /** The changes of settings that this run has made on controllers. Shared by the run's operations. */
+    readonly changes: FinishedChange[];
     /** Connects to up to `count` workers that Pulumi processes after this controller. Skips unreachable ones. */
     openWorkers(count: number): Promise<HostContext[]>;
     /** Whether SSH to such a worker was tried, and got no response. */
@@ -151,6 +153,9 @@ export interface Peers {
 export const NO_PEERS: Peers = {
     listControllers: () => [],
     hasPendingControllers: () => false,
+    get changes() {
+        return [];
+    },
     openWorkers: () => Promise.resolve([]),
     isWorkerUnreachable: () => Promise.resolve(false),
 };

@@ -211,7 +211,7 @@ export function capturePreviousInputs(operation: HostContext, previous: NodeInpu
     if (currentMarker(operation).applied === undefined) operation.progress.marker.applied = appliedInputsOf(previous);
 }
 
-function appliedInputsOf(inputs: NodeInputs): AppliedInputs {
+export function appliedInputsOf(inputs: NodeInputs): AppliedInputs {
     return { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
 }
 

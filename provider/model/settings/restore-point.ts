@@ -1,4 +1,4 @@
-import type { HostMarker } from "../host";
+import type { HostMarker, OperationRecord } from "../host";
 
 /** Readable only by root. It is separate from the marker, which every probe transfers, and which has no variables. */
 export const RESTORE_POINT_PATH = "/etc/pulumi-mke/restore-point.json";
@@ -20,6 +20,17 @@ export interface RestorePoint {
     readonly tolerated?: WriteFailure["kind"];
     readonly hadSpaceAlarm: boolean;
     readonly databaseBytes: number;
+    /** The controllers on which the same run has already changed one of these settings. */
+    readonly earlierChanges?: readonly FinishedChange[];
+}
+
+/** A controller discards its restore point once it has passed its checks, so the next controllers keep a copy. */
+export interface FinishedChange {
+    readonly point: RestorePoint;
+    /** The marker's entry after the change. Another value shows that the controller has changed again. */
+    readonly applied: HostMarker["applied"];
+    /** For the marker, so that the next update knows of the rollback. */
+    readonly record: OperationRecord;
 }
 
 /** The earlier state of an entry of `files`. */

@@ -6,6 +6,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { tryReadYaml } from "../../cluster/config-files";
 import { encryptionFileOf } from "../../decide/declared/config";
 import { isSpaceAlarm } from "../../decide/etcd/plan-defrag";
+import { settingsOf } from "../../decide/host/applied-inputs";
 import { findDriftedFiles } from "../../decide/host/file-drift";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hashOfChangedInputs, withOrigins } from "../../decide/settings/write-outage";
@@ -16,12 +17,25 @@ import { isImageBundle } from "../../model/machine/image-bundles";
 import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { withField } from "../../model/settings/config-fields";
 import { ETCD_QUOTA, etcdQuotaOf, lowersQuotaTooFar } from "../../model/settings/etcd-quota";
-import { RESTORE_POINT_PATH, type RestorePoint, type SavedFile } from "../../model/settings/restore-point";
+import {
+    type FinishedChange,
+    RESTORE_POINT_PATH,
+    type RestorePoint,
+    type SavedFile,
+} from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { findRejection } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
-import { currentMarker, recordedFiles, recordManagedFiles, updateMarker, writeHostMarker } from "../record-operation";
+import {
+    appliedInputsOf,
+    buildOperationRecord,
+    currentMarker,
+    recordedFiles,
+    recordManagedFiles,
+    updateMarker,
+    writeHostMarker,
+} from "../record-operation";
 import { commandDeadline } from "../timing";
 import type { FileContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
@@ -56,11 +70,31 @@ export async function saveRestorePoint(
         peers: listEtcdPeers(operation),
         hadSpaceAlarm: clusterFacts.alarms.some(isSpaceAlarm),
         databaseBytes: clusterFacts.etcdSpace?.size ?? 0,
+        earlierChanges: earlier?.earlierChanges?.length ? earlier.earlierChanges : listEarlierChanges(operation, names),
     };
     await target.writeFile(RESTORE_POINT_PATH, JSON.stringify(point), 0o600, commandDeadline());
+    if (plan !== undefined) shareChange(operation, previous, point);
     // The record that precedes the change writes the marker.
     progress.marker.hasRestorePoint = true;
     progress.writeWatch = { point, isRestored: false, failures: [] };
+}
+
+function listEarlierChanges({ peers, inputs }: HostOperation, names: readonly string[]): FinishedChange[] {
+    return peers.changes.filter(
+        ({ point }) => point.host !== inputs.host && point.changes.some(({ name }) => names.includes(name)),
+    );
+}
+
+function shareChange(operation: HostOperation, previous: NodeInputs, point: RestorePoint): void {
+    const { inputs, peers } = operation;
+    // The old settings may need a file that this update goes on to delete.
+    if (Object.keys(previous.files).some((path) => !(path in inputs.files))) return;
+    const settings = [settingsOf(previous), settingsOf(inputs)];
+    peers.changes.push({
+        point: { ...point, files: [], earlierChanges: [] },
+        applied: appliedInputsOf(inputs),
+        record: { ...buildOperationRecord(operation, RECONFIGURE), isReverted: true, settings },
+    });
 }
 
 function lastOfEach<T>(key: keyof T, items: readonly T[]): T[] {

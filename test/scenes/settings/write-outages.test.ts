@@ -273,25 +273,59 @@ describeScenes("a change after which a controller rejects writes", __filename, [
             await assertSettlesWithoutRestart(scene, raised);
         },
     },
+    ...[2, 3].flatMap((count) =>
+        ["same", "reverted"].map((program) => ({
+            title: `the ${program} program undoes a killed run's quota on ${count} controllers${(count === 2) === (program === "same") ? "" : " @long"}`,
+            start: THREE,
+            async play(scene: Scene) {
+                await killInOutage(scene, EDITS[QUOTA], count);
+                assert.equal(holdersOf(scene, QUOTA).length, count);
+                if (program === "same") assert.match(await scene.tryUp(EDITS[QUOTA]), /writes work again/);
+                else await scene.up();
+                assertRestored(scene, QUOTA);
+                assert.equal(restartsOf(scene).length, 2 * count);
+                if (program === "reverted") return assertSettlesWithoutRestart(scene);
+                scene.sim.cluster.etcd.dbSize = GIB / 100;
+                await scene.up(EDITS[QUOTA]);
+                assert.deepEqual([holdersOf(scene, QUOTA).length, storedDrift(scene)], [3, []]);
+            },
+        })),
+    ),
     {
         title: "a rollback that is not enough after a kill is not repeated, and its advice works",
         start: THREE,
         async play(scene) {
-            await killInOutage(scene, EDITS[QUOTA], 2);
-            await scene.tryUp();
+            const c1 = scene.sim.getHost("c1");
+            const edit = { per: { c1: EDITS[QUOTA].plane } };
+            await scene.up(edit);
+            await killInOutage(scene, { per: { ...edit.per, c2: EDITS[QUOTA].plane } }, 1);
+            await scene.tryUp(edit);
             assert.match(scene.warnings, /undo it in their k0s.yaml/);
-            assert.match(await scene.tryUp(), /NOSPACE/);
+            assert.match(await scene.tryUp(edit), /NOSPACE/);
             assert.equal(restartsOf(scene).length, 3);
-            const first = scene.sim.getHost(holdersOf(scene, QUOTA).join());
-            editConfig(first, `spec.storage.etcd.extraArgs.${QUOTA}`, `${GIB}`);
-            first.stopService();
-            first.startService();
+            editConfig(c1, `spec.storage.etcd.extraArgs.${QUOTA}`, `${GIB}`);
+            c1.stopService();
+            c1.startService();
             await scene.wait(60);
             await scene.up();
             assertRestored(scene, `${GIB / 4}`);
             await assertSettlesWithoutRestart(scene);
         },
     },
+    ...(["enable-admission-plugins", "max-request-bytes"] as const).map((setting) => ({
+        title: `no controller is erased for a successor whose ${setting} rejects writes, and the corrected program joins it`,
+        start: { ...THREE, role: "controller" as const },
+        async play(scene: Scene) {
+            const cp = "c1 c2 c3=c4";
+            assert.match(
+                await scene.tryUp({ cp, per: { c4: EDITS[setting].plane } }),
+                /its settings make it reject writes/,
+            );
+            assert.deepEqual(scene.erased, []);
+            await scene.up({ cp });
+            assert.deepEqual([scene.erased, holdersOf(scene, setting)], [["c3"], []]);
+        },
+    })),
     {
         title: "after a kill, the same program does not try the setting on a controller with other flags",
         start: THREE,
