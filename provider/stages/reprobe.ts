@@ -1,4 +1,3 @@
-import type { ProbePaths } from "../adapters/host";
 import type { Deadline } from "../basics/deadline";
 import type { HostFacts } from "../model/host";
 import type { HostContext } from "./operation";
@@ -8,7 +7,6 @@ import { commandDeadline } from "./timing";
 export function reprobe(
     { target, inputs }: Pick<HostContext, "target" | "inputs">,
     deadline: Deadline = commandDeadline(),
-    options: Pick<ProbePaths, "skipsVersion"> = {},
 ): Promise<HostFacts> {
-    return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath, ...options }, deadline);
+    return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
 }

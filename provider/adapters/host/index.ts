@@ -32,6 +32,8 @@ export interface HostView {
 
     /** Inspects the operating system and the k0s installation in one round trip. */
     probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts>;
+    /** The probe's `status` alone, for polling: the whole probe takes CPU time from a k0s that is starting. */
+    k0sStatus(paths: ProbePaths, deadline: Deadline): Promise<HostFacts["status"]>;
 
     /** Reads a file of up to 4 MiB. Returns undefined if it does not exist, and throws on any other failure. */
     readFile(path: string, deadline: Deadline): Promise<Buffer | undefined>;
@@ -197,8 +199,6 @@ export type ServiceAction = "start" | "stop" | "end" | "restart" | "enable" | "d
 export interface ProbePaths extends InstallDirs {
     /** Where the k0s binary is or will be. */
     readonly k0sPath: string;
-    /** For polling: running the binary to read its version takes CPU time from a k0s that is starting. */
-    readonly skipsVersion?: true;
 }
 
 export interface InstallDirs {

@@ -78,7 +78,8 @@ export class ProbeRecord {
         private readonly values: ReadonlyMap<string, readonly string[]>,
     ) {}
 
-    static parse(output: string, address: string): ProbeRecord {
+    /** `requiredKeys` limits the keys that must be present. */
+    static parse(output: string, address: string, requiredKeys = Object.keys(KEY_CARDINALITY)): ProbeRecord {
         const values = new Map<string, string[]>();
         const record = new ProbeRecord(address, values);
         for (const line of output.split("\n").filter((text) => text !== "")) {
@@ -92,7 +93,8 @@ export class ProbeRecord {
         }
         for (const [key, cardinality] of Object.entries(KEY_CARDINALITY)) {
             const occurrences = values.get(key)?.length ?? 0;
-            if (cardinality === "once" && occurrences === 0) throw record.malformedOutputError(`no ${key}`);
+            if (cardinality === "once" && occurrences === 0 && requiredKeys.includes(key))
+                throw record.malformedOutputError(`no ${key}`);
             if (cardinality !== "many" && occurrences > 1)
                 throw record.malformedOutputError(`${key} ${occurrences} times`);
         }

@@ -217,6 +217,12 @@ function parseUnitFacts(
     return { enabled: enabled === "yes", activeState, subState, restarts: Number(restarts), args };
 }
 
+/** Parses the output of `scripts/probe.sh` with `ONLY_STATUS`. */
+export function parseStatusProbe(output: string, address: string): Pick<HostFacts, "machineId" | "status"> {
+    const record = ProbeRecord.parse(output, address, ["end"]);
+    return { machineId: record.required("machine-id"), status: parseK0sStatus(record) };
+}
+
 /** Parses the result of `k0s status`. If k0s gave no usable response, the key `status-silent` holds the reason. */
 function parseK0sStatus(record: ProbeRecord): K0sStatus {
     const reason = record.optional("status-silent");

@@ -3,7 +3,7 @@ import type { Duplex, Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, InputError, messageOf } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
-import { MARKER_PATH, parseHostProbe } from "./probe";
+import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
 import type { Listener } from "../../model/checks/kubelet-start";
 import type { SshEndpoint } from "../ssh/endpoint";
@@ -57,16 +57,21 @@ export abstract class SshHostView implements HostView {
     }
 
     async probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts> {
-        const values = {
-            ...directoryVariables(paths),
-            K0S: paths.k0sPath,
-            MARKER: MARKER_PATH,
-            ...(paths.skipsVersion && { SKIP_VERSION: "yes" }),
-        };
-        const output = await this.runScript("probe", values, "probing", deadline, "the host probe failed");
-        const facts = parseHostProbe(output.toString(), this.address, paths.dataDir, paths.kubeletRootDir);
+        const output = await this.runProbe(paths, {}, deadline);
+        const facts = parseHostProbe(output, this.address, paths.dataDir, paths.kubeletRootDir);
         this.requireSameMachine(facts);
         return { ...facts, hostKey: await this.hostKeyFingerprint(deadline) };
+    }
+
+    async k0sStatus(paths: ProbePaths, deadline: Deadline): Promise<HostFacts["status"]> {
+        const facts = parseStatusProbe(await this.runProbe(paths, { ONLY_STATUS: "yes" }, deadline), this.address);
+        this.requireSameMachine(facts);
+        return facts.status;
+    }
+
+    private async runProbe(paths: ProbePaths, options: ScriptVariables, deadline: Deadline): Promise<string> {
+        const values = { ...directoryVariables(paths), K0S: paths.k0sPath, MARKER: MARKER_PATH, ...options };
+        return (await this.runScript("probe", values, "probing", deadline, "the host probe failed")).toString();
     }
 
     readFile(path: string, deadline: Deadline): Promise<Buffer | undefined> {
@@ -176,7 +181,7 @@ export abstract class SshHostView implements HostView {
     }
 
     /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */
-    private requireSameMachine({ machineId }: HostFacts): void {
+    private requireSameMachine({ machineId }: Pick<HostFacts, "machineId">): void {
         if (this.machineId !== "" && machineId !== this.machineId) {
             throw otherMachineError("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);
         }

@@ -6,7 +6,6 @@ import { readCluster } from "../../cluster/cluster-view";
 import { checkWrites } from "../health/writes";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
-import { reprobe } from "../reprobe";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
@@ -45,13 +44,17 @@ async function waitUntilResponding(
     options: Pick<WaitOptions<true>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<void> {
+    const { target, inputs } = operation;
     await recordStateBeforeKubelet(operation, deadline);
     await waitWithDiagnosis<true>(operation, {
         stage: STAGE,
         deadline,
         ...options,
         poll: async () => {
-            const { status } = await reprobe(operation, deadline, { skipsVersion: true });
+            const status = await target.k0sStatus(
+                { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
+                deadline,
+            );
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { pendingReason: `k0s is not responding: ${status.reason}` };

@@ -104,7 +104,7 @@ async function describeVersionMismatch(
     const kubeletVersion = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;
     if (kubeletVersion !== undefined && !isSameKubernetesVersion(kubeletVersion, to))
         return `the Node reports kubelet ${kubeletVersion}`;
-    const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
+    const status = await target.k0sStatus({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
     if (status.state !== "responding") return `k0s does not respond: ${status.reason}`;
     return status.version === to ? undefined : `k0s ${status.version} is running`;
 }

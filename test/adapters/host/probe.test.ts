@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { decodeResult, encodeScript } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
-import { caFingerprint, parseHostProbe } from "../../../provider/adapters/host/probe";
+import { caFingerprint, parseHostProbe, parseStatusProbe } from "../../../provider/adapters/host/probe";
 import type { HostFacts } from "../../../provider/model/host";
 import { splitCommandLine } from "../../../provider/adapters/host/unit-command";
 import { runStepsInNamespace } from "../../world/support/namespace";
@@ -195,6 +195,10 @@ describe("the host probe, run on this machine", () => {
     afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
     function probe(shell: string, args: readonly string[], path?: string, more = {}): HostFacts {
+        return parseHostProbe(runProbe(shell, args, path, more), "here", join(directory, "data"));
+    }
+
+    function runProbe(shell: string, args: readonly string[], path?: string, more = {}): string {
         const values = {
             ...more,
             DATA_DIR: join(directory, "data"),
@@ -209,7 +213,7 @@ describe("the host probe, run on this machine", () => {
         });
         const result = decodeResult(run.stdout);
         assert.equal(result?.exitCode, 0, run.stderr.toString());
-        return parseHostProbe(result.stdout.toString(), "here", values.DATA_DIR);
+        return result.stdout.toString();
     }
 
     for (const [shell, args] of SHELLS) {
@@ -241,7 +245,9 @@ describe("the host probe, run on this machine", () => {
             assert.equal(facts.apiServer, "https://10.0.0.1:6443");
             assert.deepEqual(facts.marker, MARKER);
             assert.deepEqual(facts.binary, { path: join(directory, "k0s"), version: "v1.36.3+k0s.2" });
-            assert.equal(probe(shell, args, undefined, { SKIP_VERSION: "yes" }).binary?.version, undefined);
+            const output = runProbe(shell, args, undefined, { ONLY_STATUS: "yes" });
+            assert.deepEqual(parseStatusProbe(output, "here"), { machineId: facts.machineId, status: facts.status });
+            assert.doesNotMatch(output, /^(binary|marker|cpus)/m);
             assert.ok(facts.cpus >= 1 && facts.diskFreeMiB > 0 && facts.os.id !== "");
             assert.ok(!inspect(facts, { depth: null }).includes("c2VjcmV0"));
         });

@@ -40,6 +40,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
         hostKeyFingerprint: async () => "SHA256:key",
         forgetHostKey: () => undefined,
         probe: async () => facts,
+        k0sStatus: async (paths, deadline) => (await (overrides.probe ?? defaults.probe)(paths, deadline)).status,
         readFile: async (path) => (files.has(path) ? Buffer.from(files.get(path) ?? "") : undefined),
         writeFile: async (path, content) => void files.set(path, content.toString()),
         moveFile: () => Promise.reject(new Error("moveFile is not faked")),
@@ -90,6 +91,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
     // Each formatter selects the arguments that appear in `calls`.
     const host: Host = recordCalls(name, calls, defaults, overrides, {
         probe: () => "",
+        k0sStatus: () => "",
         writeFile: (path, _content, mode) => `${path} ${mode.toString(8)}`,
         writeMarker: ({ role, operation }) => `${role} ${operation?.kind ?? "settled"}`,
         putFile: ({ path, mode, user, group, isNew }) =>

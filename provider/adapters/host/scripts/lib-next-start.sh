@@ -133,7 +133,7 @@ check_keys() {
 }
 
 next_start() {
-    [ -n "$unit" ] && [ "${SKIP_VERSION-}" != yes ] || return 0
+    [ -n "$unit" ] || return 0
     NEWLINE='
 '
     find_pid

@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER,
-#      SKIP_VERSION (optional; yes = never run `k0s version`, and do not check the next start)
+#      ONLY_STATUS (optional; yes = print only the machine ID, the services and the status)
 # out: `key<TAB>value` lines, parsed by adapters/host/probe.ts. Keys that end in -b64 have base64 values. A missing file
 #      produces no line, and an unreadable file an empty value. The last line is `end`.
 #
@@ -97,7 +97,6 @@ init_system() {
 }
 
 machine() {
-    emit machine-id "$(machine_id)"
     emit boot-id "$(first_line /proc/sys/kernel/random/boot_id)"
     emit host-name "$(first_line /proc/sys/kernel/hostname)"
     addresses | while IFS= read -r address; do emit address "$address"; done
@@ -328,7 +327,6 @@ find_program() {
 binary() {
     [ -n "$program" ] || return 0
     emit binary-path "$program"
-    [ "${SKIP_VERSION-}" != yes ] || return 0
     if [ "$answered" = yes ] && [ "$program" = "$service_program" ]; then return 0; fi
     emit binary-version "$(limited 20 "$program" version 2>/dev/null | head -n 1 | tr -d '\t')"
 }
@@ -513,10 +511,15 @@ service_program='' names_config=no unit='' unit_load=''
 answered=no
 
 emit format 1
-machine
+emit machine-id "$(machine_id)"
+[ "${ONLY_STATUS-}" = yes ] || machine
 units
 find_program
 status
+if [ "${ONLY_STATUS-}" = yes ]; then
+    emit end ''
+    exit 0
+fi
 deleted_init_script
 controller_processes
 binary

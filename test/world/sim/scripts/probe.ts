@@ -55,9 +55,13 @@ export const probe: ScriptHandler = (host, args) => {
         "k0sctl-lock": K0SCTL_LOCK_FILES.map((path) => files.text(path)?.trim()),
         end: "",
     };
-    return Object.entries(facts).flatMap(([key, values]) =>
-        [values].flat().flatMap((value) => (value === undefined ? [] : [`${key}\t${value}`])),
-    );
+    const isPrinted = (key: string) =>
+        args.all["ONLY_STATUS"] !== "yes" || /^(format|machine-id|end)$|^(unit|status)-/.test(key);
+    return Object.entries(facts)
+        .filter(([key]) => isPrinted(key))
+        .flatMap(([key, values]) =>
+            [values].flat().flatMap((value) => (value === undefined ? [] : [`${key}\t${value}`])),
+        );
 };
 
 function machineFacts(host: SimHost, dataDir: string): Facts {
