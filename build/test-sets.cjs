@@ -73,7 +73,7 @@ const SHARDS = {
     "scenes/interrupted/killed.test.js": 7,
     "scenes/interrupted/killed-lost.test.js": 2,
     "scenes/interrupted/killed-successor.test.js": 3,
-    "scenes/interrupted/killed-upgrade.test.js": 4,
+    "scenes/interrupted/killed-upgrade.test.js": 5,
     "scenes/interrupted/others-at-work.test.js": 2,
     "scenes/matrix/matrix.test.js": 3,
     "scenes/rollout/rollout.test.js": 11,

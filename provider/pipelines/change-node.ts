@@ -39,6 +39,7 @@ import { requireStartable, versionsBeforeStop } from "../stages/service/require-
 import { saveRestorePoint } from "../stages/service/restore-point";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
+import { retireOldBundles } from "../stages/upgrade/image-bundles";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
@@ -160,7 +161,15 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
     if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, isStopped);
     return (
         upgrade?.restart && [
-            step(switchVersion, { changes, isStopped, replaceBinary: step(swapBinary, upgrade) }),
+            step(switchVersion, {
+                changes,
+                isStopped,
+                // A stopped k0s may not have imported the images of the system pods that still have the old version.
+                replaceBinary: [
+                    step(swapBinary, upgrade),
+                    !isStopped && step(retireOldBundles, changes.previous.files),
+                ],
+            }),
             step(verifyVersionSwitch, upgrade),
         ]
     );

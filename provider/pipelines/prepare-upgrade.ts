@@ -17,14 +17,14 @@ import type { UpgradePreparation } from "../decide/join/early-copy";
 import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
-import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { checkFiles } from "../stages/files/managed-files";
 import { hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
 import { hasHook } from "../stages/hooks";
 import type { HostOperation, InstallContext, HostContext } from "../stages/operation";
-import { type Action, action } from "../stages/stage";
+import { action } from "../stages/stage";
 import { stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
-import { buildBundleUploadContext, waitForImageImport } from "../stages/upgrade/image-bundles";
+import { buildBundleUploadContext, copyBundlesEarly, waitForImageImport } from "../stages/upgrade/image-bundles";
 import { findRequiredImageVersion, warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { UPGRADE_CHECKS } from "./update-checks";
 import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
@@ -86,12 +86,17 @@ export const prepareUpgrade = pipeline(
             // `[]` is the list of additional controllers to check. The previous step has already checked them.
             runOnDependents(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
             changes.files && checkFiles,
-            concurrently<HostOperation>(
-                UPGRADE_CHECKS.binary.steps(operation, context),
-                runOnDependents(nodesWithSource, stageAndValidate),
-            ),
-            runOnDependents(nodesWithoutSource, stageAndValidate),
-            step(distributeImageBundles, machines, upgrade.to, precedesBackup),
+            step(distributeImageBundles, [{ machine: operation, change: upgrade }, ...dependents], {
+                to: upgrade.to,
+                precedesBackup,
+                stageBinaries: [
+                    concurrently<HostOperation>(
+                        UPGRADE_CHECKS.binary.steps(operation, context),
+                        runOnDependents(nodesWithSource, stageAndValidate),
+                    ),
+                    runOnDependents(nodesWithoutSource, stageAndValidate),
+                ],
+            }),
             upgrade.isFirstController && step(warnAboutCluster, upgrade),
         ];
     },
@@ -104,47 +109,70 @@ export const prepareUpgrade = pipeline(
 export const prepareDependents = pipeline(
     (operation: HostOperation, change: VersionChange, dependents: readonly DependentUpgrade[]) => {
         const { cluster } = operation;
-        const machines = dependents.map(({ machine }) => machine);
         const nodesWithSource = dependents.filter(({ machine }) => hasExplicitSource(machine.inputs));
         return [
             checkVersionsToInstall,
             runOnDependents(dependents, (dependentChange) =>
                 step(checkCompatibility, { ...dependentChange, cluster }, []),
             ),
-            runOnDependents(nodesWithSource, (dependentChange) => [
-                step(stageUpgradeBinary, dependentChange, helperBinary(operation)),
-                step(validateSettings, dependentChange),
-            ]),
-            step(distributeImageBundles, machines, change.to, false),
+            step(distributeImageBundles, dependents, {
+                to: change.to,
+                precedesBackup: false,
+                stageBinaries: runOnDependents(nodesWithSource, (dependentChange) => [
+                    step(stageUpgradeBinary, dependentChange, helperBinary(operation)),
+                    step(validateSettings, dependentChange),
+                ]),
+            }),
             step(warnAboutCluster, change),
         ];
     },
 );
+
+interface Distribution {
+    readonly to: string;
+    readonly precedesBackup: boolean;
+    /** Runs while the bundles are copied. */
+    readonly stageBinaries: Steps<HostOperation>;
+}
 
 /**
  * Copies image bundles to all nodes now, because the first upgraded controller rolls k0s's DaemonSets to the new images
  * on every node. If a backup follows, k0s imports the bundles meanwhile, and the wait for that comes after the backup.
  */
 const distributeImageBundles = pipeline(
-    ({ cluster, backups }: HostOperation, machines: readonly HostContext[], to: string, precedesBackup: boolean) => {
+    ({ cluster, backups }: HostOperation, nodes: readonly DependentUpgrade[], distribution: Distribution) => {
+        const { to, precedesBackup, stageBinaries } = distribution;
+        const machines = nodes.map(({ machine }) => machine);
         const queue = new Queue(PARALLEL_COPIES);
         const queuedCopy = action(
-            (receiver: InstallContext) => queue.run(() => writeManagedFiles(receiver)),
-            writeManagedFiles.titles,
+            (receiver: InstallContext) => queue.run(() => copyBundlesEarly(receiver)),
+            copyBundlesEarly.titles,
         );
-        const receivers = machines.flatMap((machine) => buildBundleUploadContext(machine) ?? []);
-        const onReceivers = (steps: Steps<InstallContext>): Action<unknown> =>
-            concurrently<unknown>(
-                ...receivers.map((receiver) => runOn(receiver, around<InstallContext>(rethrowAsRefusal, steps))),
-            );
-        const waitForImports = onReceivers(waitForImageImport);
+        const receivers = nodes.flatMap(({ machine, change }) => {
+            const receiver = buildBundleUploadContext(machine);
+            if (receiver === undefined) return [];
+            const paths = new StepResult<string[]>([]);
+            const onHost = (steps: Steps<InstallContext>): Steps<unknown> =>
+                runOn(receiver, around<InstallContext>(rethrowAsRefusal, steps));
+            return {
+                change,
+                copy: onHost(paths.captureFrom(queuedCopy)),
+                wait: onHost(step(waitForImageImport, paths)),
+            };
+        });
+        const waitForImports = concurrently<unknown>(...receivers.map(({ wait }) => wait));
         const checkOrPostpone = async (_: unknown): Promise<void> => {
             const version = await findRequiredImageVersion(cluster, to);
             const check = (): Promise<void> => waitForImports({}).then(() => warnOfMissingImages(machines, version));
             if (precedesBackup && receivers.length > 0) (backups.pendingImports ??= []).push(check);
             else await check();
         };
-        return [onReceivers(queuedCopy), action(checkOrPostpone, waitForImports.titles)];
+        return [
+            concurrently<HostOperation>(stageBinaries, ...receivers.map(({ change, copy }) => change && copy)),
+            // A node that keeps its version loses the bundle that is replaced, so the binaries must pass their checks first.
+            concurrently<unknown>(...receivers.map(({ change, copy }) => change === undefined && copy)),
+            action(checkOrPostpone, waitForImports.titles),
+        ];
     },
 );
 

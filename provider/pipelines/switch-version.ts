@@ -15,7 +15,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
-import { waitForPendingImports } from "../stages/upgrade/image-bundles";
+import { reinstateOldBundles, waitForPendingImports } from "../stages/upgrade/image-bundles";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
@@ -103,6 +103,7 @@ export const rollBackUpgrade = pipeline(
     (_: HostOperation, rollback: Rollback, changes: FileChanges, isStopped: boolean) => [
         requireRestartable,
         step(verifyAndStopForRollback, rollback),
+        reinstateOldBundles,
         step(switchVersion, {
             changes,
             replaceBinary: step(rollBackBinary, rollback),

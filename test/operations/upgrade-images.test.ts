@@ -12,6 +12,7 @@ import { TestCluster } from "../world/support/test-cluster";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 const IMAGES = "/var/lib/k0s/images";
+const RETIRED = `${IMAGES}/.pulumi-mke-retired`;
 const bundle = (name: string, content: string): RawObject => ({ files: { [`${IMAGES}/${name}`]: { content } } });
 
 describe("image bundles in an upgrade", function () {
@@ -41,11 +42,12 @@ describe("image bundles in an upgrade", function () {
         return update("c1", { ...own, lifecycle: { component: "cp" }, intent: { dependents } });
     }
 
-    function imagesOn(name: string): (string | undefined)[] {
+    /** The bundles that k0s imports. */
+    function imagesOn(name: string, directory = IMAGES): string[] {
         const { files } = world.sim.getHost(name);
         return files
-            .list(IMAGES)
-            .map((file) => files.text(`${IMAGES}/${file}`))
+            .list(directory)
+            .flatMap((file) => files.text(`${directory}/${file}`) ?? [])
             .sort();
     }
 
@@ -68,22 +70,25 @@ describe("image bundles in an upgrade", function () {
         ["a new name", "b.tar"],
         ["the old name", "a.tar"],
     ] as const) {
-        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node is upgraded`, async () => {
+        it(`copies a bundle with ${title} to every node first, and imports only the new one at each restart`, async () => {
             const inputs = { ...(await start()), ...bundle(name, "new") };
             const atRestart: unknown[] = [];
             world.sim.onEvent((event) => {
-                if (isRestart(event)) atRestart.push(["c1", "w1"].map(imagesOn));
+                if (isRestart(event)) atRestart.push(["c1", "w1"].map((node) => imagesOn(node)));
             });
 
+            // k0s imports a bundle again, and unpins its images meanwhile, if its path or its time changes.
+            const oldBundle = (): string => world.sim.getHost("w1").files.sizeAndMtime(`${IMAGES}/a.tar`);
+            const before = oldBundle();
             await updateController(inputs);
+            assert.equal(oldBundle(), before);
             await update("w1", inputs);
 
-            const both = ["new", "old"];
             assert.deepEqual(atRestart, [
-                [both, both],
-                [["new"], both],
+                [["new"], ["new", "old"]],
+                [["new"], ["new"]],
             ]);
-            assert.deepEqual(imagesOn("w1"), ["new"]);
+            assert.deepEqual(world.sim.getHost("w1").files.list(IMAGES), [name]);
             for (const node of ["c1", "w1"] as const)
                 assert.deepEqual((await world.refresh(node, nodes[node]))["drift"], []);
             const backups = world.sim.events.filter(({ values }) => values?.["NAME"] === "c1-before-upgrade");
@@ -111,7 +116,8 @@ describe("image bundles in an upgrade", function () {
                     return error.message.includes("ErrImageNeverPull");
                 },
             );
-            assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+            assert.deepEqual([imagesOn("w1"), imagesOn("w1", RETIRED)], [["new"], ["old"]]);
+            const since = sim.events.length;
 
             sim.getHost("w1").missingImages.clear();
             const hadOldBundle: boolean[] = [];
@@ -124,6 +130,8 @@ describe("image bundles in an upgrade", function () {
                 [nodes.w1.outs["k0sVersion"], hadOldBundle, imagesOn("w1")],
                 [K0S_VERSION, [true], ["old"]],
             );
+            assert.deepEqual(sim.getHost("w1").files.list(IMAGES), ["a.tar"]);
+            assert.ok(!sim.events.slice(since).some(({ detail }) => detail === "upload-finish"));
         });
     }
 
@@ -178,13 +186,60 @@ describe("image bundles in an upgrade", function () {
         assert.deepEqual(imagesOn("w1"), ["old"]);
     });
 
+    it("upgrades a node whose old bundle an earlier run has renamed, without importing that bundle", async () => {
+        const inputs = { ...(await start()), ...bundle("a.tar", "new") };
+        await update("w1", inputs);
+        assert.deepEqual(world.sim.getHost("w1").files.list(IMAGES), ["a.tar", "a.tar.pulumi-mke-previous"]);
+        await update("c1", inputs);
+        const atRestart: string[][] = [];
+        world.sim.onEvent((event) => {
+            if (isRestart(event)) atRestart.push(imagesOn("w1"));
+        });
+        await update("w1", inputs);
+        assert.deepEqual([atRestart, world.sim.getHost("w1").files.list(IMAGES)], [[["new"]], ["a.tar"]]);
+    });
+
+    it("keeps every bundle in use if the new binary is refused, and removes the copies after a revert", async () => {
+        const inputs = { ...(await start()), ...bundle("a.tar", "new") };
+        const k0s = { version: NEXT_PATCH, downloadUrl: "https://mirror.invalid/k0s" };
+        await assert.rejects(
+            updateController({ ...inputs, k0s }, { ...inputs, k0s: { version: K0S_VERSION } }),
+            /downloading/,
+        );
+        assert.deepEqual([imagesOn("c1"), imagesOn("w1")], [["new", "old"], ["old"]]);
+        assert.equal(world.sim.getHost("c1").files.text(`${IMAGES}/a.tar`), "old");
+
+        newRun();
+        nodes.c1.outs = await world.refresh("c1", nodes.c1);
+        await update("c1", bundle("a.tar", "old"));
+        assert.deepEqual(world.sim.getHost("c1").files.list(IMAGES), ["a.tar"]);
+    });
+
+    for (const script of ["swap-binary", "service"])
+        it(`has only the old bundle after reverting an upgrade that stopped at ${script}`, async () => {
+            const target = await start();
+            await update("c1", target);
+            const { failingScripts, files } = world.sim.getHost("w1");
+            failingScripts.set(script, "Input/output error");
+            await assert.rejects(update("w1", { ...target, ...bundle("a.tar", "new") }), /Input\/output error/);
+
+            failingScripts.clear();
+            newRun();
+            nodes.w1.outs = await world.refresh("w1", nodes.w1);
+            await update("w1", { ...target, k0s: { version: K0S_VERSION }, ...bundle("a.tar", "old") });
+            assert.deepEqual(
+                [nodes.w1.outs["k0sVersion"], files.list(IMAGES), imagesOn("w1")],
+                [K0S_VERSION, ["a.tar"], ["old"]],
+            );
+        });
+
     it("restarts nothing after a failed transfer to a worker, and completes in the next run", async () => {
         const inputs = { ...(await start()), ...bundle("a.tar", "new") };
         const { failingScripts: failing, address } = world.sim.getHost("w1");
         failing.set("upload-finish", "No space left on device");
         await assert.rejects(updateController(inputs), {
             topic: "upgrade-refused",
-            message: new RegExp(`a\\.tar on ${address}[^]*No space left`),
+            message: new RegExp(`a\\.tar\\S* on ${address}[^]*No space left`),
         });
         assert.deepEqual(world.sim.events.filter(isRestart), []);
 

@@ -45,6 +45,8 @@ export function analyzeK0sLog(log: string): LogFindings {
     let bundle: LogFindings["bundle"];
     for (const line of log.split("\n")) {
         const { message, error, source } = parseLine(line);
+        // k0s also tries to import pulumi-mke's subdirectories of the images directory.
+        if (message.includes("/images/.pulumi-mke-")) continue;
         const bundleMatch = BUNDLE_MESSAGE.exec(message);
         if (bundleMatch !== null) {
             bundle = { line, importing: bundleMatch.groups?.["importing"], error };

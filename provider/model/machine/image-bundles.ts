@@ -1,18 +1,21 @@
 /**
  * An image bundle is an archive of container images. k0s imports every entry of `<dataDir>/images`, hidden ones
  * included, at each start and 10 s after the directory last changed. It pins the images against garbage collection for
- * as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go).
+ * as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go). It knows a bundle by its path
+ * and modification time, so it imports a renamed one again. It imports nothing from a subdirectory.
  */
 import { posix } from "node:path";
 import { desiredSha256 } from "../options/files";
 import type { NodeInputs } from "../inputs";
+
+const RETIRED_DIRECTORY = ".pulumi-mke-retired";
 
 export function imagesDirectory({ dataDir }: Pick<NodeInputs, "dataDir">): string {
     return posix.join(dataDir, "images");
 }
 
 export function isImageBundle(path: string, inputs: Pick<NodeInputs, "dataDir">): boolean {
-    return posix.dirname(path) === imagesDirectory(inputs);
+    return posix.dirname(activeBundlePath(path)) === imagesDirectory(inputs);
 }
 
 /** The entries of `files` that k0s imports. A controller without a kubelet imports nothing. */
@@ -49,6 +52,21 @@ export function partialUploadDirectory(inputs: Pick<NodeInputs, "dataDir">): str
 /** The temporary path of a bundle that is uploaded before the node joins. */
 export function prefetchedBundlePath(path: string, inputs: Pick<NodeInputs, "dataDir">): string {
     return posix.join(partialUploadDirectory(inputs), posix.basename(path));
+}
+
+/** Where a new bundle waits for the node's upgrade, if the old bundle has the same path. */
+export function nextBundlePath(path: string): string {
+    return `${path}.pulumi-mke-next`;
+}
+
+/** Where an old bundle waits for a rollback while the new k0s starts, so that this start does not import it. */
+export function retiredBundlePath(path: string): string {
+    return posix.join(posix.dirname(path), RETIRED_DIRECTORY, posix.basename(path));
+}
+
+/** The inverse of `retiredBundlePath`. Returns any other path unchanged. */
+export function activeBundlePath(path: string): string {
+    return path.replace(`/${RETIRED_DIRECTORY}/`, "/");
 }
 
 /** Where a replaced bundle stays until the node is upgraded. */

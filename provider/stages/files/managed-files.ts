@@ -11,6 +11,7 @@
  * allows its images to be garbage collected. So if the program replaces the bundle for k0s 1.35 with the bundle for
  * 1.36, the old bundle must stay until the node has been upgraded.
  */
+import { posix } from "node:path";
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
@@ -22,6 +23,7 @@ import { formatCount } from "../../basics/text";
 import { desiredSha256 } from "../../model/options/files";
 import {
     isImageBundle,
+    nextBundlePath,
     partialUploadDirectory,
     prefetchedBundlePath,
     previousBundlePath,
@@ -165,7 +167,7 @@ export function listReplacedPaths(operation: InstallContext): string[] {
 }
 
 /** Returns the image bundles among `paths` if the node still awaits its upgrade, and otherwise an empty list. */
-async function bundlesInUse(
+export async function bundlesInUse(
     operation: InstallContext,
     paths: readonly string[],
     deadline: Deadline,
@@ -184,24 +186,36 @@ async function bundlesInUse(
     return isOlder(installedVersion, targetVersion) ? bundles : [];
 }
 
-/**
- * Preserves an image bundle that is still in use and about to be overwritten, by renaming it. The new name is recorded
- * as a managed file, so that `removeObsoleteFiles` removes it later.
- */
+/** Preserves an image bundle that is still in use and about to be overwritten, by renaming it. */
 async function keepPreviousBundle(operation: InstallContext, path: string, deadline: Deadline): Promise<void> {
     const preservedPath = previousBundlePath(path);
     if (operation.hostFacts.files?.[preservedPath] !== undefined) return;
-    if ((await bundlesInUse(operation, [path], deadline)).length === 0) return;
+    if ((await bundlesInUse(operation, [path], deadline)).length > 0)
+        await moveManagedFile(operation, path, preservedPath, deadline);
+}
+
+/**
+ * Moves a file that has an entry in the marker. Both paths stay recorded, so that `removeObsoleteFiles` finds the file
+ * after an interruption at any step.
+ */
+export async function moveManagedFile(
+    operation: InstallContext,
+    from: string,
+    to: string,
+    deadline: Deadline,
+): Promise<void> {
+    const { target } = operation;
     const markerEntries = recordedFiles(operation);
-    const entry = markerEntries[path];
+    const entry = markerEntries[from];
     if (entry === undefined) return;
-    await recordManagedFiles(
-        operation,
-        { ...markerEntries, [preservedPath]: entry },
-        { files: [preservedPath] },
+    const directory = posix.dirname(to);
+    const directories = parentDirectories(from).includes(directory) ? [] : [directory];
+    await recordManagedFiles(operation, { ...markerEntries, [to]: entry }, { files: [to], directories }, deadline);
+    await target.assets.makeDirectories(
+        directories.map((path) => ({ path, mode: DIRECTORY_MODE })),
         deadline,
     );
-    await operation.target.moveFile(path, preservedPath, deadline);
+    await target.moveFile(from, to, deadline);
 }
 
 /** Compares the `files` input with the host. Reuses the checksums in `hostFacts`, because a file may be several GB. */
@@ -216,7 +230,10 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     const isUpToDate = ({ path, sha256 }: DesiredFile): boolean =>
         path in markerEntries && hostFacts.files?.[path]?.sum === sha256;
     const filesToInspect = desiredFiles.filter((file) => !isUpToDate(file));
-    const paths = [...new Set(filesToInspect.flatMap(({ path }) => [...parentDirectories(path), path]))];
+    // A bundle that is known to have other content is not hashed again.
+    const paths = [...new Set(filesToInspect.flatMap(({ path }) => [...parentDirectories(path), path]))].filter(
+        (path) => !(isImageBundle(path, inputs) && isUnchangedSinceWritten(operation, path)),
+    );
     const factsByPath = new Map((await target.assets.statFiles(paths, deadline)).map((facts) => [facts.path, facts]));
     const hasDesiredContent = ({ path, sha256 }: DesiredFile): boolean => factsByPath.get(path)?.sha256 === sha256;
     const differingFiles = filesToInspect.filter((file) => !hasDesiredContent(file));
@@ -240,17 +257,24 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     return { filesToWrite, filesToKeep, directories };
 }
 
-async function toDesiredFile(path: string, file: HostFile): Promise<DesiredFile> {
-    return {
-        ...toPathPermissions(path, file),
-        file,
-        sha256: desiredSha256(file) ?? (await sha256OfSource(path, file)),
-    };
+/** True if pulumi-mke wrote the file, and the probe found the content that the marker records. */
+export function isUnchangedSinceWritten(operation: InstallContext, path: string): boolean {
+    const checksum = operation.hostFacts.files?.[path]?.sum;
+    return isManagedFile(operation, path) && checksum !== undefined && isRecordedAs(operation, path, checksum);
 }
 
-async function sha256OfSource(path: string, { source = "" }: HostFile): Promise<string> {
+function isRecordedAs(operation: InstallContext, path: string, sha256: string): boolean {
+    return recordedFiles(operation)[path]?.startsWith(`${sha256} `) === true;
+}
+
+async function toDesiredFile(path: string, file: HostFile): Promise<DesiredFile> {
+    return { ...toPathPermissions(path, file), file, sha256: await sha256OfInput(path, file) };
+}
+
+export async function sha256OfInput(path: string, file: HostFile): Promise<string> {
+    const { source = "" } = file;
     try {
-        return await sha256OfFile(source);
+        return desiredSha256(file) ?? (await sha256OfFile(source));
     } catch (cause) {
         throw new LocalFileError({ stage: "reading `files`", what: `${source}, for ${path}, cannot be read`, cause });
     }
@@ -271,23 +295,27 @@ function refuseUnmanagedFiles(operation: InstallContext, stageName: string, file
 }
 
 /**
- * Writes the file, and returns its size and modification time. An image bundle may have been "prefetched": uploaded to
- * a temporary path ahead of the join. If that copy has the right checksum, it is moved into place instead.
+ * Writes the file, and returns its size and modification time. The host may have a copy of an image bundle: one that
+ * was uploaded ahead of the join ("prefetched") or the upgrade, or kept for a rollback. If that copy has the right
+ * checksum, it is moved into place instead.
  */
 async function installFile(operation: InstallContext, desiredFile: FileToWrite, deadline: Deadline): Promise<string> {
     const { inputs, target } = operation;
     if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
     const stagingDirectory = partialUploadDirectory(inputs);
     const prefetchedPath = prefetchedBundlePath(desiredFile.path, inputs);
-    await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
-    const [prefetchedFacts] = await target.assets.statFiles([prefetchedPath], deadline);
-    let sizeAndMtime = prefetchedFacts?.sha256 === desiredFile.sha256 ? prefetchedFacts.sizeAndMtime : undefined;
-    if (sizeAndMtime === undefined) sizeAndMtime = await upload(operation, desiredFile, deadline);
+    const keptPaths = [nextBundlePath(desiredFile.path), previousBundlePath(desiredFile.path)].filter((path) =>
+        isRecordedAs(operation, path, desiredFile.sha256),
+    );
+    const copies = await target.assets.statFiles([prefetchedPath, ...keptPaths], deadline);
+    const copy = copies.findLast(({ sha256 }) => sha256 === desiredFile.sha256);
+    if (copy === undefined) await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
     else {
         const { mode, user, group } = withExistingOwner(operation, desiredFile);
-        await target.assets.setOwnerAndMode([{ path: prefetchedPath, mode, user, group }], deadline);
-        await target.moveFile(prefetchedPath, desiredFile.path, deadline);
+        await target.assets.setOwnerAndMode([{ path: copy.path, mode, user, group }], deadline);
+        await target.moveFile(copy.path, desiredFile.path, deadline);
     }
+    const sizeAndMtime = copy?.sizeAndMtime ?? (await upload(operation, desiredFile, deadline));
     await target.assets.remove([prefetchedPath], [stagingDirectory], deadline);
     return sizeAndMtime;
 }

@@ -29,6 +29,8 @@ import { runK0sInstall, writeBlankToken, writeJoinGuard } from "../service/insta
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import type { RestoreContext } from "./restore-context";
+import { activeBundlePath, previousBundlePath } from "../../model/machine/image-bundles";
+import { sha256OfInput } from "../files/managed-files";
 import { hasHook } from "../hooks";
 
 const CHECK_FILES_STAGE = "checking the backup's files";
@@ -129,10 +131,21 @@ export const unpackBackup = loggedStage(
 /**
  * Lists the backup's additional files: those that k0s.yaml refers to, and container image archives (`bundles`). Omits
  * the paths in the node's `files` input, because that input takes precedence over the backup.
+ *
+ * After an upgrade, that input has the new version's bundle, which may have the old one's path. The restored k0s needs
+ * the old bundle, which therefore gets another name.
  */
-function archivedFiles({ archive, inputs }: RestoreContext): TarEntry[] {
-    const bundles = archive.bundles.map((entry) => ({ ...entry, path: `${inputs.dataDir}/${entry.path}` }));
-    return [...archive.files, ...bundles].filter(({ path }) => !(path in inputs.files));
+async function archivedFiles({ archive, inputs }: RestoreContext): Promise<TarEntry[]> {
+    const bundles = new Map(
+        archive.bundles.map((entry) => [activeBundlePath(`${inputs.dataDir}/${entry.path}`), entry]),
+    );
+    for (const [path, file] of Object.entries(inputs.files)) {
+        const entry = bundles.get(path);
+        if (entry === undefined || bundles.has(previousBundlePath(path))) continue;
+        if ((await sha256Of(entry)) !== (await sha256OfInput(path, file))) bundles.set(previousBundlePath(path), entry);
+    }
+    const files = [...archive.files, ...[...bundles].map(([path, entry]) => ({ ...entry, path }))];
+    return files.filter(({ path }) => !(path in inputs.files));
 }
 
 /**
@@ -141,7 +154,7 @@ function archivedFiles({ archive, inputs }: RestoreContext): TarEntry[] {
  */
 async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline): Promise<TarEntry[]> {
     const { target } = restoration;
-    const files = archivedFiles(restoration).filter(({ content }) => content !== undefined);
+    const files = (await archivedFiles(restoration)).filter(({ content }) => content !== undefined);
     const hostFiles =
         files.length === 0
             ? []
@@ -216,7 +229,7 @@ export const chownArchivedFiles = stage(
     async (restoration: RestoreContext, deadline: Deadline) => {
         const { target } = restoration;
         const { files = [], directories = [] } = getCreatedItems(restoration) ?? {};
-        const createdEntries = archivedFiles(restoration).filter(({ path }) =>
+        const createdEntries = (await archivedFiles(restoration)).filter(({ path }) =>
             [...files, ...directories].includes(path),
         );
         if (createdEntries.length > 0) await target.assets.setOwnerAndMode(createdEntries, deadline);

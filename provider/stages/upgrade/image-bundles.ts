@@ -5,9 +5,25 @@ import { formatCount } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
-import { imageBundlesOf } from "../../model/machine/image-bundles";
+import type { HostFile, NodeInputs } from "../../model/inputs";
+import {
+    activeBundlePath,
+    imageBundlesOf,
+    isImageBundle,
+    nextBundlePath,
+    retiredBundlePath,
+} from "../../model/machine/image-bundles";
+import {
+    bundlesInUse,
+    findObsoleteFiles,
+    isUnchangedSinceWritten,
+    moveManagedFile,
+    sha256OfInput,
+    writeManagedFiles,
+} from "../files/managed-files";
 import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
-import { loggedStage, nothingToDo } from "../stage";
+import { action, loggedStage, nothingToDo } from "../stage";
+import { commandDeadline } from "../timing";
 
 const STAGE = "waiting for the image import";
 
@@ -37,6 +53,49 @@ export function buildBundleUploadContext(machine: HostContext): InstallContext |
 }
 
 /**
+ * Uploads a node's bundles ahead of its upgrade, and returns their paths. A bundle that the running k0s still needs
+ * keeps its path, so its images stay pinned and k0s does not import it again. Its successor waits beside it.
+ */
+export const copyBundlesEarly = action(async (receiver: InstallContext) => {
+    const { inputs, hostFacts } = receiver;
+    const files: Record<string, HostFile> = {};
+    for (const [path, file] of Object.entries(inputs.files)) {
+        const replacesBundleInUse =
+            isUnchangedSinceWritten(receiver, path) &&
+            hostFacts.files?.[path]?.sum !== (await sha256OfInput(path, file)) &&
+            (await bundlesInUse(receiver, [path], commandDeadline())).length > 0;
+        files[replacesBundleInUse ? nextBundlePath(path) : path] = file;
+    }
+    await writeManagedFiles({ ...receiver, inputs: { ...inputs, files } });
+    return Object.keys(files);
+}, writeManagedFiles.titles);
+
+/**
+ * Moves the old bundles to where k0s does not import them, because the kubelet starts only after every import. Call
+ * right before the restart: k0s unpins their images, so only the bundles can bring those back.
+ */
+export async function retireOldBundles(operation: InstallContext, previousFiles: NodeInputs["files"]): Promise<void> {
+    for (const path of findObsoleteFiles(operation, previousFiles))
+        if (isImageBundle(path, operation.inputs) && path === activeBundlePath(path))
+            await moveIfPresent(operation, path, retiredBundlePath(path));
+}
+
+/** Undoes `retireOldBundles`, so that the old k0s imports the images that may have been garbage collected since. */
+export async function reinstateOldBundles(operation: InstallContext): Promise<void> {
+    for (const path of findObsoleteFiles(operation, {})) {
+        const activePath = activeBundlePath(path);
+        if (activePath !== path && !(await operation.target.exists(activePath, commandDeadline())))
+            await moveIfPresent(operation, path, activePath);
+    }
+}
+
+async function moveIfPresent(operation: InstallContext, from: string, to: string): Promise<void> {
+    if (!(await operation.target.exists(from, commandDeadline()))) return;
+    await operation.heldLock.assertHeld();
+    await moveManagedFile(operation, from, to, commandDeadline());
+}
+
+/**
  * Returns the path of k0s if it is running its bundled containerd. Otherwise there is no import to wait for: a stopped
  * k0s imports its bundles when it starts.
  */
@@ -57,11 +116,10 @@ export function k0sPathIfContainerdRuns({
 export const waitForImageImport = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
-    async (machine: HostContext, deadline: Deadline) => {
-        const { target, inputs } = machine;
+    async (machine: HostContext, bundles: readonly string[], deadline: Deadline) => {
+        const { target } = machine;
         const binary = k0sPathIfContainerdRuns(machine);
         if (binary === undefined) return nothingToDo("k0s is not running containerd");
-        const bundles = Object.keys(imageBundlesOf(inputs));
         return waitFor({
             stage: STAGE,
             host: target.address,

@@ -12,6 +12,9 @@ import type { Recovery, RestoreCase } from "./recovery";
 const THREE = ["c1", "c2", "c3"];
 const VOLUME = "/srv/volume/file";
 const WITH_WORKER = { workers: ["w1"] };
+const IMAGES = "/var/lib/k0s/images";
+
+const bundleOf = (version: string) => ({ [`${IMAGES}/bundle.tar`]: { content: version } });
 
 /** Returns whether the worker was reset. */
 async function undoUpgrade(
@@ -20,7 +23,12 @@ async function undoUpgrade(
     [from, to]: readonly [string, string],
 ): Promise<boolean> {
     const { sim } = site;
-    const at = (version: string): BootstrapUpOptions => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } });
+    const at = (version: string): BootstrapUpOptions => ({
+        ...WITH_WORKER,
+        upgrade: "in-place",
+        k0s: { version },
+        files: bundleOf(version),
+    });
     for (const version of [from, to]) publishRelease(sim, version);
     await site.up(["c1"], at(from));
     sim.getHost("w1").files.write(VOLUME, "data");
@@ -39,7 +47,13 @@ async function undoUpgrade(
     assert.notEqual(sim.getHost("c1").units.installed, undefined, "the survivor was fenced before k0s was staged");
 
     const since = sim.events.length;
-    await recovery.restore(attempt);
+    // The program still has the new version's bundle, at the old one's path.
+    await recovery.restore({ ...attempt, controllers: { files: bundleOf(to) } });
+    const { files: restored } = sim.getHost("c1");
+    assert.deepEqual(
+        restored.list(IMAGES).map((name) => restored.text(`${IMAGES}/${name}`)),
+        [to, from],
+    );
     await site.refresh();
     await site.up(["c1", "c2"], at(from));
     assert.deepEqual(differences(sim, ["c1", "c2", "w1"]), []);

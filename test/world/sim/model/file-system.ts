@@ -121,11 +121,15 @@ export class FileSystem {
         if (this.isDirectory(path) && this.list(path).length === 0) this.directories.delete(path);
     }
 
+    /** Keeps the owner, the mode and the modification time. */
     rename(from: string, to: string): void {
         const file = this.files.get(from);
         if (file === undefined) throw new Error(`${from} does not exist`);
-        this.write(to, file.content, file.mode);
-        this.files.delete(from);
+        const owner = this.owners.get(from);
+        this.remove(from);
+        this.write(to, file.content);
+        this.files.set(to, file);
+        if (owner !== undefined) this.owners.set(to, owner);
     }
 }
 

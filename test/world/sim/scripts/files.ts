@@ -30,10 +30,9 @@ export const FILE_SCRIPTS = {
     "move-file"({ files }, args): undefined {
         const source = args.get("FROM");
         const destination = rejectDirectory(files, args.get("FILE"));
-        const content = files.read(source);
-        if (content === undefined) throw new ScriptFailure(`mv: cannot stat '${source}': No such file or directory`);
-        files.write(destination, content, files.isExecutable(source) ? 0o755 : 0o600);
-        files.remove(source);
+        if (!files.isFile(source)) throw new ScriptFailure(`mv: cannot stat '${source}': No such file or directory`);
+        if (!files.isDirectory(parentOf(destination))) throw new ScriptFailure(`mv: cannot move to '${destination}'`);
+        files.rename(source, destination);
     },
 
     "remove-files"({ files }, args): undefined {
