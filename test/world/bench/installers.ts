@@ -9,6 +9,7 @@ import { joinManually } from "../lab/manual-join";
 import type { Engine } from "../support/engine";
 import type { BenchCluster } from "./clusters";
 import { k0sctlApply, k0sctlHost } from "./k0sctl";
+import { isRenewedSinceStart, LIST_LEASES, printStartTime } from "./renewed-leases";
 import { stageTable } from "./stage-table";
 
 const WAIT_SECONDS = 300;
@@ -80,14 +81,16 @@ export function scriptInstaller({ controllers, workers }: Layout): Installer {
 }
 
 /**
- * Waits until every host runs this k0s version, and all Nodes and system pods are Ready. Every installer is timed until
- * then, because the installers themselves return at different points.
+ * Waits until every host runs this k0s version, its kubelet has renewed its Lease since k0s started, and all Nodes and
+ * system pods are Ready. Every installer is timed until then, because the installers themselves return at different points.
  */
 export function waitUntilAllReady({ layout, podsPerNode }: BenchCluster, { version }: K0sBinary): Promise<void> {
     const { controllers, workers } = layout;
     const machines = [...controllers, ...workers];
     const minorVersion = minorPrefix(version);
     return eventually(WAIT_SECONDS, async () => {
+        // Read before the statuses, which remain those of the old kubelet until the new one runs.
+        const leases = await runOn(controllers[0], LIST_LEASES);
         const listing = await runOn(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers");
         const linesOf = (kind: string) => listing.split("\n").filter((line) => line.startsWith(`${kind}/`));
         const readyNodes = linesOf("node").filter((line) => line.includes(" Ready ") && line.includes(minorVersion));
@@ -96,8 +99,13 @@ export function waitUntilAllReady({ layout, podsPerNode }: BenchCluster, { versi
         assert.ok(pods.length >= podsPerNode * machines.length, `system pods are missing:\n${listing}`);
         const unreadyPods = pods.filter((line) => !/ 1\/1 +Running /.test(line));
         assert.deepEqual(unreadyPods, []);
-        for (const status of await Promise.all(machines.map((machine) => runOn(machine, "k0s status"))))
-            assert.ok(status.includes(version), `a host does not run ${version}:\n${status}`);
+        const checkHost = async (machine: Machine): Promise<void> => {
+            const output = await runOn(machine, `${printStartTime(workers.includes(machine))} && k0s status`);
+            assert.ok(output.includes(version), `${machine.name} does not run ${version}:\n${output}`);
+            const isRenewed = isRenewedSinceStart(leases, machine.name, Number.parseInt(output, 10));
+            assert.ok(isRenewed, `${machine.name}'s Lease is older than its k0s:\n${leases}\n${output}`);
+        };
+        await Promise.all(machines.map(checkHost));
     });
 }
 

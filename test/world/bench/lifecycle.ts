@@ -26,8 +26,8 @@ type ClusterKind = "minimal" | "default";
 type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
 
 const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
-    minimal: { bootstrap: 1.1, upgrade: 1.2, longestGap: 1 },
-    default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
+    minimal: { bootstrap: 1, upgrade: 1.2, longestGap: 1 },
+    default: { bootstrap: 1, upgrade: 1.2, longestGap: 1 },
 };
 const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
 const FLOOR_GOAL = { maxRatio: 1.15, baselineName: "k0s and the pods", unit: "s" };

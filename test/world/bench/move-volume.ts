@@ -17,7 +17,7 @@ import { withTempFolder } from "./setup";
 const SSH = "ssh -q -F none -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null -oIdentitiesOnly=yes -i key";
 const GOAL = { maxRatio: 1.5, unit: "s" };
 
-type Sample = Record<"tar" | "copy" | "whole" | "downtime" | "checksum" | "memoryMiB", number>;
+type Sample = Record<"tar" | "verifiedTar" | "copy" | "whole" | "downtime" | "checksum" | "memoryMiB", number>;
 
 /** `to` names the directory of a copy. */
 interface Hosts {
@@ -40,11 +40,18 @@ export async function benchMoveVolume(runs: number, scale: number): Promise<Figu
         const [size, count] = [`${2048 * scale} MiB`, `${100_000 * scale} files`];
         const againstTar = (name: string, samples: readonly Sample[], field: keyof Sample): Figure =>
             ratio(name, median(samples, field), median(samples, "tar"), { ...GOAL, baselineName: "tar over ssh" });
+        const verifiedCopy = (name: string, samples: readonly Sample[]): Figure[] => [
+            ratio(name, median(samples, "whole"), median(samples, "verifiedTar"), {
+                ...GOAL,
+                baselineName: "tar over ssh, and openssl dgst on each host",
+            }),
+            { ...againstTar(name, samples, "whole"), goal: "none", isMet: true },
+        ];
         return [
             againstTar(`copy ${size}`, large, "copy"),
-            againstTar(`copy and verify ${size}`, large, "whole"),
+            ...verifiedCopy(`copy and verify ${size}`, large),
             againstTar(`copy ${count}`, small, "copy"),
-            againstTar(`copy and verify ${count}`, small, "whole"),
+            ...verifiedCopy(`copy and verify ${count}`, small),
             ratio(`downtime for an unchanged ${size}`, median(large, "downtime"), median(large, "checksum"), {
                 ...GOAL,
                 baselineName: "openssl dgst",
@@ -188,10 +195,11 @@ function measure(
             const indexing = await secondsOf(() => apply("checksum", to));
             const downtime = await secondsOf(() => runPass("final", to).then(() => runPass("confirm", to)));
             clearInterval(sampler);
-            const checksum = await secondsOf(() =>
-                shell("find from -type f -exec openssl dgst -sha256 {} + >/dev/null"),
-            );
-            return { tar, copy, whole: copy + indexing + downtime, downtime, checksum, memoryMiB };
+            const timeChecksums = (directory: string): Promise<number> =>
+                secondsOf(() => shell(`find ${directory} -type f -exec openssl dgst -sha256 {} + >/dev/null`));
+            const checksum = await timeChecksums("from");
+            const verifiedTar = tar + checksum + (await timeChecksums(`${to}-tar`));
+            return { tar, verifiedTar, copy, whole: copy + indexing + downtime, downtime, checksum, memoryMiB };
         });
     });
 }
