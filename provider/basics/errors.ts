@@ -149,6 +149,24 @@ export class ConnectionError extends MkeError {
 /** A running controller lacks a file with the credentials for its API server or etcd. */
 export class MissingCredentialsError extends ConnectionError {}
 
+const ALLOW_FORWARDING_ADVICE =
+    "In sshd_config and its included files, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user, and reload sshd. " +
+    "The key in authorized_keys must not have `restrict`, `no-port-forwarding` or `permitopen`.";
+
+/** Unlike other connection errors, this is a finding about the host, which does respond. */
+export class ForwardingForbiddenError extends ConnectionError {
+    constructor(details: Omit<ErrorDetails, "what">) {
+        const what = "its SSH server forbids port forwarding";
+        super({ ...details, what, advice: ALLOW_FORWARDING_ADVICE, retryable: false });
+    }
+
+    /** Searches `error` and its causes. */
+    static findIn(error: unknown): ForwardingForbiddenError | undefined {
+        if (error instanceof ForwardingForbiddenError) return error;
+        return error instanceof Error ? this.findIn(error.cause) : undefined;
+    }
+}
+
 /** The host's key does not match `hostKey`. This is never retried or bypassed. */
 export class HostKeyError extends ConnectionError {
     constructor(details: ErrorDetails) {

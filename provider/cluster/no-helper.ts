@@ -9,6 +9,7 @@ import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import {
     ConnectionError,
+    ForwardingForbiddenError,
     MissingCredentialsError,
     MkeError,
     reasonOf,
@@ -96,6 +97,7 @@ export interface SkippedCandidate extends ControllerState {
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly storageError?: UnsupportedStorageError;
     readonly repairAdvice?: string | undefined;
+    readonly forwardingError?: ForwardingForbiddenError | undefined;
 }
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
@@ -123,13 +125,15 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
         repairAdvice: repairAdviceOf(error),
+        forwardingError: ForwardingForbiddenError.findIn(error),
     };
 }
 
-/** Undefined unless k0s runs, and only a file keeps the controller from being used. */
+/** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
 export function repairAdviceOf(error: unknown): string | undefined {
     if (error instanceof InvalidYaml) return error.advice;
-    return error instanceof MissingCredentialsError ? error.diagnosis.advice : undefined;
+    return (error instanceof MissingCredentialsError ? error : ForwardingForbiddenError.findIn(error))?.diagnosis
+        .advice;
 }
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {
@@ -185,6 +189,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         what: describeFailure(reportedCandidates.length, isNewCluster),
         output,
         advice,
+        cause: reportedCandidates.find(({ forwardingError }) => forwardingError)?.forwardingError,
         // These more specific diagnoses override the advice above.
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),

@@ -3,7 +3,7 @@
  * checks to predict failures, but must not change anything. Each check therefore declares what it needs. The dry run
  * skips the checks that it cannot run, and reports them as "not checked".
  */
-import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { ConnectionError, ForwardingForbiddenError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/preview/findings";
 import type { NodeInputs } from "../model/inputs";
@@ -94,5 +94,6 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
 }
 
 function isInconclusive(error: MkeError): boolean {
+    if (error instanceof ForwardingForbiddenError) return false;
     return error instanceof ConnectionError || error instanceof TimeoutError || error.retryable;
 }

@@ -1,6 +1,6 @@
 import { type ResourceRow, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
-import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { ForwardingForbiddenError, HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
@@ -138,6 +138,7 @@ export class LiveReport {
      */
     addError(subject: string, inputs: NodeInputs, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
+        const forwardingError = ForwardingForbiddenError.findIn(error);
         const isHostRefused =
             error instanceof HostKeyError || (error instanceof RefusedError && error.details.stage === PROBE_STAGE);
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
@@ -148,6 +149,7 @@ export class LiveReport {
         )
             this.failure ??= error.withAddedAdvice(OTHER_RESOURCES_ADVICE);
         else if (isHostRefused) this.warn(`${subject} would be refused: ${reasonOf(error)}`);
+        else if (forwardingError) this.warn(`${subject} would fail: ${forwardingError.message}`);
         else this.logNotChecked(subject, reasonOf(error));
     }
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, ClientChannel } from "ssh2";
 import { formatHostPort } from "../../model/addresses";
 import { awaitWithDeadline, type Deadline, timerDelay } from "../../basics/deadline";
-import { ConnectionError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
+import { ConnectionError, ForwardingForbiddenError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
 import type { DialedConnection } from "./dial";
 import { describeConnectionError } from "./dial-failure";
 import type { SshPeer } from "./peer";
@@ -287,17 +287,13 @@ export class SshSession {
 
     private forwardError(error: unknown, address: string, port: number): MkeError {
         if (error instanceof MkeError) return error;
-        const isProhibited = reasonCodeOf(error) === ADMINISTRATIVELY_PROHIBITED;
+        const stage = `connecting to ${formatHostPort({ host: address, port })}`;
+        const details = { stage, host: this.host, cause: error };
+        if (reasonCodeOf(error) === ADMINISTRATIVELY_PROHIBITED) return new ForwardingForbiddenError(details);
         return new ConnectionError({
-            stage: `connecting to ${formatHostPort({ host: address, port })}`,
-            host: this.host,
-            what: isProhibited
-                ? "its SSH server forbids port forwarding"
-                : messageOf(error).replace("(SSH) Channel open failure: ", ""),
-            retryable: !isProhibited,
+            ...details,
+            what: messageOf(error).replace("(SSH) Channel open failure: ", ""),
             refused: reasonCodeOf(error) === CONNECT_FAILED && REFUSED.test(messageOf(error)),
-            advice: isProhibited ? "Set AllowTcpForwarding to yes or local in sshd_config." : undefined,
-            cause: error,
         });
     }
 }

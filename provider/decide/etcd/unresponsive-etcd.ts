@@ -34,7 +34,7 @@ export function refuseUnverifiedEtcd(
         shouldRecheck: true,
         advice:
             "A reset would destroy the host's etcd data. Make its etcd reachable (check " +
-            "`AllowTcpForwarding` in sshd_config), or, if you are certain that the data is not needed, run " +
+            "`DisableForwarding` and `AllowTcpForwarding` in sshd_config), or, if you are certain that the data is not needed, run " +
             "`systemctl stop k0scontroller` on the host.",
     };
 }

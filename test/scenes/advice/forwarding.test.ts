@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { describeScenes } from "../../world/engine/describe-scenes";
+
+const start = { plain: true, cp: "c1", role: "controller" } as const;
+const WITH_W1 = { pools: { pool: "w1" } };
+const CASES = [
+    { subject: "a new worker", host: "w1", edit: WITH_W1 },
+    { subject: "a new controller", host: "c2", edit: { cp: "c1 c2" } },
+    { subject: "the helper controller", host: "c1", edit: WITH_W1 },
+];
+
+describeScenes(
+    "an SSH server that forbids forwarding",
+    __filename,
+    CASES.map(({ subject, host, edit }) => ({
+        title: `is found by the preview on ${subject}, and the run passes once it is configured as advised`,
+        start,
+        async play(scene) {
+            const advice = /forbids port forwarding[^]*`DisableForwarding no`/;
+            scene.sim.getHost(host).forbidsForwarding = true;
+            assert.match((await scene.preview(edit)) + scene.warnings, advice);
+            assert.match(await scene.tryUp(edit), advice);
+            scene.sim.getHost(host).forbidsForwarding = false;
+            await scene.up(edit);
+        },
+    })),
+);
