@@ -5,7 +5,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { readReplacedValues } from "../../model/settings/config-edit";
 import { formatPath } from "../../model/settings/config-fields";
 import type { ValueDrift } from "../../model/settings/declared-values";
-import { isReadAtStart } from "../../model/settings/table";
+import { findSettingRow, isReadAtStart } from "../../model/settings/table";
 import { differingNames, settingsOf } from "../host/applied-inputs";
 import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
@@ -124,10 +124,20 @@ export function lackingValuesWarning(
     const taints = listUnappliedTaints(findNodeOfHost(host, cluster, nodeName), inputs.taints);
     const names = [...lacking, ...taints.map((id) => `taint ${id}`)];
     if (names.length === 0) return undefined;
+    const advice = new Set(names.map(applyAdviceFor));
     return (
         `the node was adopted as it was, and keeps its own values instead of the program's: ${shortList(names, 20)}. ` +
-        "To apply them, leave them out for one `pulumi up`, then add them again."
+        [...advice].join(" ")
     );
+}
+
+/** No update overwrites a file that pulumi-mke did not create, or changes a fixed setting. */
+function applyAdviceFor(name: string): string {
+    if (name.startsWith("/"))
+        return "To apply a file, write the program's content to that path on the host. To keep it, put the host's content into the program.";
+    return findSettingRow(name)?.effect === "fixed"
+        ? `${name} cannot change in a running cluster, so delete it from the program.`
+        : "To apply settings and taints, leave them out for one `pulumi up`, then add them again.";
 }
 
 function declaresValues({ k0sConfig, installFlags, environment, files }: NodeInputs): boolean {
