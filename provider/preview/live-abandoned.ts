@@ -96,7 +96,7 @@ async function previewRemoval(
             ...{ runsLast: false, isTentative: true, hasCertainLosses: isCertain, hasExactSettings: isCertain },
             deadNodeContextOf: (facts) => deadNodeContextOf(run, facts),
             // A removal that lacks room is tried again after the run's joins.
-            handover: { kind: hasSuccessor ? "replacement" : "shrink", isStillDeclared: false },
+            handover: { kind: hasSuccessor ? "replacement" : "shrink", isStillDeclared: false, isAbandoned: true },
         });
         if (!isChecked) report.info(`${join.host} is not reset, and leaves the cluster only if it is proven dead`);
         earlierSteps.add({ clusterId, removedNode: node });

@@ -79,6 +79,8 @@ export interface Handover {
     readonly pendingSuccessor?: { readonly owner: string; readonly keepsVolumes: boolean };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;
+    /** The node is an abandoned join, to which no `drain` setting of the program applies (safety.md 41). */
+    readonly isAbandoned?: boolean;
 }
 
 /**

@@ -125,7 +125,13 @@ async function remove(round: ReconcileRound<RemovePlan>, { state }: DeadNode, jo
     if (!isOwnHost) await verifyDead(session, state, facts.cluster);
     // The removal's record takes the place of the join's, so it must show the next run that the node is abandoned.
     const held = withRecordFields(round.held, { isAbandoned: true }, join.record && toJoinRecord(join.record));
-    const handover = { kind: "shrink", successors: [], isStillDeclared: false, ...conditionOf(facts, plan) } as const;
+    const handover = {
+        kind: "shrink",
+        successors: [],
+        isStillDeclared: false,
+        isAbandoned: true,
+        ...conditionOf(facts, plan),
+    } as const;
     await removeNode({ ...round, held }, { handover, ...(!isOwnHost && { presumedDeadNode: state }) });
 }
 

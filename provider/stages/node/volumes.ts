@@ -7,6 +7,7 @@ import { hasWorkingKubelet } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
+import { timeoutAdvice } from "../workloads/overrides";
 import type { DrainConditions } from "./drain-node";
 import { withDrainPolicy } from "./drain-policy";
 
@@ -38,7 +39,7 @@ export const waitForVolumeDetach = stage(
             const names = shortList(volumes.map(({ name }) => name));
             return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
         };
-        const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
+        const advice = `Check \`kubectl get volumeattachments\` and the CSI driver's logs, or ${timeoutAdvice(operation)}.`;
         // The `drain.onFailure` input decides whether a timeout is an error or a warning.
         return withDrainPolicy(operation, { stage: STAGE, deadline, maxInterval: 5000, advice, poll });
     },

@@ -52,7 +52,10 @@ export function podRuleAdvice(operation: PolicyContext, found: readonly Loss[]):
 }
 
 function ruleAdvice({ handover, inputs }: PolicyContext, condition: string, rules: readonly string[]): string {
-    const edit = `put ${[...new Set(rules)].join(", ")} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
+    const list = [...new Set(rules)].join(", ");
+    if (handover?.isAbandoned)
+        return `${condition}, declare this node again, put ${list} first in its \`drain.rules\`, store that with \`pulumi up\`, and drop the node.`;
+    const edit = `put ${list} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
     // A node that is no longer in the program has only its stored settings.
     return handover?.isStillDeclared === false
         ? `${condition}, revert the change, ${edit}, store that with \`pulumi up\`, and repeat the change.`

@@ -51,6 +51,8 @@ export function overrideCommand(
 
 /** How to get more time, for example "raise `drain.timeout`". */
 export function timeoutAdvice({ handover }: PolicyContext): string {
+    if (handover?.isAbandoned)
+        return "declare this node again and store a higher `drain.timeout` with `pulumi up` first";
     if (handover?.partialDestroy) return "store a higher `drain.timeout` with `pulumi up` first";
     if (handover?.isStillDeclared !== false) return "raise `drain.timeout`";
     return handover.kind === "delete-first"
