@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import type { Host } from "../../adapters/host";
 import { isCreatedByK0s } from "../../adapters/k0s/file-references";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -9,13 +10,14 @@ import { type CopyPlan, isManagedFile, inspectBothHosts, writeCopiedFiles, planC
 import { refuseUnknownOwners } from "../files/owners";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
 import { isDropInDirectory } from "../service/environment";
-import { nothingToDo, onlyIf, stage, action } from "../stage";
+import { nothingToDo, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 import { readText } from "../files/drop-ins";
 
 /** The path of MKE 4's etcd maintenance binary (observed.md 13). */
 export const ETCD_MAINTENANCE_PATH = "/usr/local/bin/etcd-maintenance";
 const STAGE = "installing etcd maintenance";
+const REMOVE_STAGE = "removing etcd maintenance";
 
 /**
  * The systemd service's definition on the helper: the existing controller from which a joining controller copies it.
@@ -38,12 +40,16 @@ export const installEtcdMaintenance = action(
     (operation) => (hasMke(operation) ? [STAGE] : []),
 );
 
+async function findUnitFiles(host: Host, deadline: Deadline): Promise<readonly string[]> {
+    const isInstalled = await host.exists(ETCD_MAINTENANCE_PATH, deadline);
+    return isInstalled ? host.assets.findUnitFiles(ETCD_MAINTENANCE_PATH, deadline) : [];
+}
+
 async function findServiceOnHelper(
     { cluster: { helperController } }: HostOperation,
     deadline: Deadline,
 ): Promise<MaintenanceService | undefined> {
-    if (!(await helperController.exists(ETCD_MAINTENANCE_PATH, deadline))) return undefined;
-    const unitFiles = await helperController.assets.findUnitFiles(ETCD_MAINTENANCE_PATH, deadline);
+    const unitFiles = await findUnitFiles(helperController, deadline);
     if (!unitFiles.some(isUnit)) return undefined;
     const unitContents = await Promise.all(unitFiles.map((path) => readText(helperController, path, deadline)));
     return { unitFiles, unitContents };
@@ -102,39 +108,41 @@ async function planFiles(
 }
 
 /**
- * Stops and removes the units that pulumi-mke installed. The files they use are deleted later, with all other managed
- * files.
+ * Stops and disables the service, whoever installed it: it would otherwise start at each boot, without an etcd. Only
+ * the units that pulumi-mke installed are deleted. The files they use go later, with all other managed files.
  */
-export const removeEtcdMaintenance = onlyIf(
-    (machine: HostContext) => (getCreatedItems(machine)?.units ?? []).length > 0,
-    stage(
-        "removing etcd maintenance",
-        ({ timeouts }) => timeouts.stop,
-        async (operation: HostContext, deadline: Deadline) => {
-            const { target } = operation;
-            const createdItems = getCreatedItems(operation);
-            for (const unit of createdItems?.units ?? []) {
-                await target.assets.controlUnit("down", unit, deadline);
-                const files = (createdItems?.files ?? []).filter((path) => belongsToUnit(path, unit));
-                const failedPaths = await target.assets.remove(
-                    files,
-                    files.map((path) => posix.dirname(path)).filter(isDropInDirectory),
-                    deadline,
-                );
-                if (failedPaths.length > 0) {
-                    throw new CommandError({
-                        stage: "removing etcd maintenance",
-                        host: target.address,
-                        what: `cannot remove ${failedPaths.join(", ")}`,
-                    });
-                }
-                // Make systemd drop the unit, now that its files are deleted.
-                await target.assets.controlUnit("forget", unit, deadline);
-            }
-            return (createdItems?.units ?? []).join(", ");
-        },
-    ),
+export const removeEtcdMaintenance = action(
+    async (machine: HostContext) => {
+        const found = (await findUnitFiles(machine.target, commandDeadline())).filter(isUnit);
+        const units = new Set([...createdUnitsOf(machine), ...found.map((path) => posix.basename(path))]);
+        if (units.size > 0) await removeUnits(machine, [...units]);
+    },
+    (machine: HostContext & Partial<Pick<HostOperation, "clusterFacts">>) =>
+        createdUnitsOf(machine).length > 0 || machine.clusterFacts?.mke === true ? [REMOVE_STAGE] : [],
 );
+
+const removeUnits = stage(
+    REMOVE_STAGE,
+    ({ timeouts }) => timeouts.stop,
+    async (machine: HostContext, units: readonly string[], deadline: Deadline) => {
+        const { assets, address: host } = machine.target;
+        for (const unit of units) await assets.controlUnit("down", unit, deadline);
+        for (const unit of createdUnitsOf(machine)) {
+            const files = (getCreatedItems(machine)?.files ?? []).filter((path) => belongsToUnit(path, unit));
+            const directories = files.map((path) => posix.dirname(path)).filter(isDropInDirectory);
+            const failedPaths = await assets.remove(files, directories, deadline);
+            if (failedPaths.length > 0)
+                throw new CommandError({ stage: REMOVE_STAGE, host, what: `cannot remove ${failedPaths.join(", ")}` });
+            // Make systemd drop the unit, now that its files are deleted.
+            await assets.controlUnit("forget", unit, deadline);
+        }
+        return units.join(", ");
+    },
+);
+
+function createdUnitsOf(machine: HostContext): readonly string[] {
+    return getCreatedItems(machine)?.units ?? [];
+}
 
 /** The helper's files that the units load with `LoadCredential=ID:PATH`. A directory stands for the files in it. */
 async function listCredentialFiles(

@@ -92,14 +92,15 @@ describe("the etcd maintenance service", () => {
         assert.deepEqual([...given.files.keys()], []);
     });
 
-    it("is left unchanged and unmanaged if the host already has it", async () => {
+    it("keeps its files if the host already has it, and a removal only disables it", async () => {
         const given = world();
         given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE_PATH, "its own");
         await install(given);
         assert.equal(given.files.get(UNIT), "its own");
         assert.equal(given.assetState.units.get(NAME), "up");
+        Object.assign(given.operation.target.assets, { findUnitFiles: async () => [UNIT] });
         await removeEtcdMaintenance(given.operation);
-        assert.equal(given.assetState.units.get(NAME), "up");
+        assert.deepEqual([given.assetState.units.get(NAME), given.files.get(UNIT)], ["down", "its own"]);
         assert.deepEqual(given.operation.progress.marker.put?.units, []);
     });
 
@@ -109,6 +110,7 @@ describe("the etcd maintenance service", () => {
         given.calls.length = 0;
         await removeEtcdMaintenance(given.operation);
         assert.deepEqual(callsStartingWith(given.calls, "c3 material"), [
+            `c3 material findUnitFiles ${ETCD_MAINTENANCE_PATH}`,
             `c3 material controlUnit down ${NAME}`,
             `c3 material remove ${UNIT} ${DROP_IN} ${UNIT}.d`,
             `c3 material controlUnit forget ${NAME}`,
