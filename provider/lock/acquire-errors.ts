@@ -83,8 +83,8 @@ function poolLimitError(attempt: PoolLimitReached, timeoutSeconds: number): Lock
         stage: STAGE,
         what: `${describeUnavailableNodes(attempt)} (${describeWait(timeoutSeconds)})`,
         advice:
-            "Restore the unavailable nodes (`pulumi refresh`, then `pulumi up`, if Pulumi manages them), or raise " +
-            "`maxUnavailable` in a separate `pulumi up`.",
+            "Restore the unavailable nodes (`pulumi refresh`, then `pulumi up`, if Pulumi manages them), or remove them. " +
+            "If they belong to another stack, you can also raise `maxUnavailable` on the pool's nodes that the program keeps.",
         topic: "lock-held",
     });
 }

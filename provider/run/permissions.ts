@@ -1,10 +1,11 @@
 import { readEnvList } from "../basics/env-list";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ACCEPT_DEGRADED_ENV } from "../model/checks/health";
-import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
+import type { Connection, ControllerAddress, NodeInputs, NodeKind, PoolInputs } from "../model/inputs";
 import { normalizeAddress, haveCommonAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE_ENV } from "../model/program/intent";
 import { type RawObject, objectOrEmpty, containsUnknown, isMissing } from "../model/raw-object";
+import { resolveMaxUnavailable } from "../model/rollout/pool";
 import { nodeKey } from "../model/program/owner";
 import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
@@ -94,20 +95,39 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: RawObject
         withCredentials(controller, connections.get(controller.host)),
     );
     const lock = pickIfKnown(programInputs["lock"], "adoptStale");
-    // Without "v1", a delete keeps its stored concurrency. drain-settings.ts merges the other fields of `drain`.
-    const drain = optionsOf(programInputs).followsPoolLimit && pickIfKnown(programInputs["drain"], "concurrency");
     const preflight = pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers");
     return {
-        ...withCredentials(stored, connections.get(stored.host)),
+        ...withCredentials(withCurrentLimit(stored, programInputs), connections.get(stored.host)),
         ...pickIfKnown(programInputs, "onUnreachable"),
         ...pickIfKnown(programInputs, "allowStrandedWorkers"),
         ...pickIfKnown(programInputs, "waitFor"),
         ...pickIfKnown(programInputs, "defaults"),
         cluster: { ...stored.cluster, ...pickIfKnown(programInputs["cluster"], "minControllers"), controllers },
-        ...(drain && { drain: { ...stored.drain, ...drain } }),
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
     };
+}
+
+function withCurrentLimit(stored: NodeInputs, programInputs: RawObject): NodeInputs {
+    // Without "v1", a delete keeps its stored concurrency. drain-settings.ts merges the other fields of `drain`.
+    const drain = optionsOf(programInputs).followsPoolLimit && pickIfKnown(programInputs["drain"], "concurrency");
+    return { ...stored, ...pickIfKnown(programInputs, "pool"), ...(drain && { drain: { ...stored.drain, ...drain } }) };
+}
+
+/**
+ * For a dropped plain worker: the lowest limit that the program now gives its pool. `others` are the inputs of the
+ * cluster's declared nodes.
+ */
+export function withLimitOfPeers(stored: NodeInputs, others: readonly RawObject[]): NodeInputs {
+    const peers = others.filter(
+        ({ pool }) => !containsUnknown(pool) && stored.pool && objectOrEmpty(pool)["name"] === stored.pool.name,
+    );
+    const limitOf = ({ pool }: RawObject): PoolInputs["maxUnavailable"] => (pool as PoolInputs).maxUnavailable;
+    const countOf = (peer: RawObject): number => resolveMaxUnavailable(limitOf(peer), peers.length + 1);
+    const [peer] = peers.sort((a, b) => countOf(a) - countOf(b));
+    return peer === undefined || limitOf(peer) === stored.pool?.maxUnavailable
+        ? stored
+        : withCurrentLimit(stored, peer);
 }
 
 /** Returns `{ [name]: value }` for spreading, or undefined if the value is missing or Pulumi does not know it yet. */

@@ -10,7 +10,7 @@ import { InFlightOperations } from "./in-flight";
 import { KnownJoinTokens } from "./join-tokens";
 import { parseControllers, KnownControllers } from "./known-controllers";
 import { KnownOutputs } from "./known-outputs";
-import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
+import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings, withLimitOfPeers } from "./permissions";
 import { parseResourceId, Program } from "./program";
 import { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import { DEFAULT_DRAIN_SECONDS, type DrainInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
@@ -105,7 +105,7 @@ export class Run {
         const formerComponent = this.program.findComponentThatDropped(node);
         const currentInputs =
             formerComponent === undefined
-                ? resourceInputs
+                ? withLimitOfPeers(resourceInputs, this.peersIfDropped(node))
                 : withCurrentSettings(resourceInputs, formerComponent.settings);
         // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
@@ -121,6 +121,15 @@ export class Run {
         };
         // `isGranted`: the host is in PULUMI_MKE_REMOVE_UNREACHABLE, or this run has already removed the node as dead.
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
+    }
+
+    /** If the program has dropped the node's resource, the inputs of the nodes that may be in its cluster. */
+    private peersIfDropped(node: NodeOutputs): RawObject[] {
+        if (this.program.resourceOf(node) !== undefined) return [];
+        return this.program.checkedInputs().filter(({ cluster }) => {
+            const hosts = parseControllers(cluster, []).map(({ host }) => host);
+            return (this.controllers.findClusterId(hosts) ?? node.clusterId) === node.clusterId;
+        });
     }
 
     /** The `drain` settings for removing a node, given its stored settings. */
