@@ -29,7 +29,7 @@ export function createJoinTokenProvider(run: Run): NodeProvider {
         check: (olds, news) => withoutDuplicateError(nameOf(news), () => load.preview().check(run, olds, news)),
         diff: (_id, olds, news) =>
             withoutDuplicateError(nameOf(news), () => load.preview().diff(run, asState(olds), asInputs(news))),
-        create: (inputs) => apply(() => load.issue().create(run, asInputs(inputs))),
+        create: (inputs) => apply(() => load.issue().create(run, inputs)),
         read: async (id, outs) => ({ id, props: { ...(await load.issue().refresh(run, asState(outs))) } }),
         update: (_id, olds, news) => apply(() => load.issue().update(run, asState(olds), asInputs(news))),
         delete: (_id, outs) =>

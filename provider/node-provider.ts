@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { rowLog } from "./basics/diagnostics";
 import { trackOperation } from "./basics/engine";
 import { type Log, silentLog } from "./basics/log";
@@ -11,8 +10,8 @@ import { nodeKey } from "./model/program/owner";
 import { previewsLive } from "./model/program/preview-mode";
 import { parseResourceId } from "./run/program";
 import type { DiffResult } from "./state/diff";
-import { asKnownString, containsUnknown, type RawObject, UNKNOWN } from "./model/raw-object";
-import { TOKEN_INPUT, withoutHiddenInputs } from "./model/program/hidden-inputs";
+import { asKnownString, containsUnknown, type RawObject } from "./model/raw-object";
+import { pendingTokenOf, TOKEN_INPUT, withoutHiddenInputs } from "./model/program/hidden-inputs";
 import type { NodeOutputs } from "./state/outputs";
 import { withoutDuplicateError } from "./basics/duplicate-error";
 import type { UpdateResult } from "./operations/update/update-attempt";
@@ -65,18 +64,11 @@ async function check(kind: NodeKind, run: Run, olds: RawObject, programInputs: R
     if (failures.length > 0) return { inputs, failures };
     const review = load.review().reviewOf(run);
     await withoutDuplicateError(resourceNameOf(news), () => review.afterCheck(kind, olds, inputs));
+    const phase = run.program.intentOf(parseResourceId(inputs))?.phase;
     return {
-        inputs: { ...inputs, ...review.notesForLaterRuns(inputs), ...pendingTokenOf(run, olds, inputs) },
+        inputs: { ...inputs, ...review.notesForLaterRuns(inputs), ...pendingTokenOf(olds, phase) },
         failures,
     };
-}
-
-/** Pulumi passes no stored inputs to the `check` that precedes a create. An update plan permits an unknown value to change. */
-function pendingTokenOf(run: Run, olds: RawObject, inputs: RawObject): RawObject {
-    const phase = run.program.intentOf(parseResourceId(inputs))?.phase;
-    return "owner" in olds || phase === undefined
-        ? {}
-        : { [TOKEN_INPUT]: phase === "preview" ? UNKNOWN : randomUUID() };
 }
 
 async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {

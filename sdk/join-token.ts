@@ -93,6 +93,7 @@ export class MkeJoinToken extends sdk.dynamic.Resource {
             ...argsWithSecrets(args, JOIN_TOKEN_FIELDS),
             ...markFieldSecret(args, "k0s", "mirror", secretIfCredentials),
             owner: buildOwnerId(name, opts?.parent),
+            intent: { phase: sdk.runtime.isDryRun() ? "preview" : "update" },
         };
         const additionalSecretOutputs = [...SECRET_OUTPUTS, ...(opts?.additionalSecretOutputs ?? [])];
         super(joinTokenStub, name, properties, { ...opts, additionalSecretOutputs }, "mke", "JoinToken");

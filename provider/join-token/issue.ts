@@ -8,15 +8,22 @@ import type { IssuedToken, JoinTokenInputs, JoinTokenState } from "../model/opti
 import { compareVersions } from "../model/versions/k0s-version";
 import { JOIN_TOKEN_ANNOTATION_PREFIX } from "../model/membership/worker-group";
 import { retireControllersBehind } from "../operations/upgrade/retire-controllers";
+import { withoutHiddenInputs } from "../model/program/hidden-inputs";
+import type { RawObject } from "../model/raw-object";
 import type { Run } from "../run/run";
 import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
 import { gatherJoinFacts, observeToken, requirePlan, reasonsWithoutCluster } from "./observe";
+import { revokeUnstored } from "./revoke";
+import { tokenRecordOf } from "./unstored";
 import { requireNoDeferredCutOff } from "../operations/update/follow-controllers";
 
 const WITH_RETRIES = { shouldRetryConnect: true };
 
-/** A killed create can leave a token in the cluster until it expires. Its secret was never stored or handed out. */
-export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTokenState> {
+/** k0s chooses a token's ID, so the token cannot be recorded in advance. It gets its real lifetime once it is recorded. */
+const UNRECORDED_SECONDS = 120;
+
+export async function create(run: Run, checked: RawObject): Promise<JoinTokenState> {
+    const inputs = withoutHiddenInputs(checked) as unknown as JoinTokenInputs;
     await followControllers(run, inputs);
     return withListedCluster(
         inputs,
@@ -25,14 +32,13 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
             const { dataDir, clusterId, caFingerprint } = helperControllerFacts;
             const plan = requirePlan(planJoinToken(await gatherJoinFacts(connection, inputs, deadline), inputs));
             const { joinAddress } = plan;
-            // For k0s, 0 means no expiry.
-            const expirySeconds = inputs.expiresAfter === false ? 0 : inputs.expiresAfter * 3600;
-            const expiry = expirySeconds > 0 && {
-                expiresAt: new Date(kube.now() + expirySeconds * 1000).toISOString(),
-            };
+            await revokeUnstored(run, connection, inputs, deadline);
+            const { expiresAfter } = inputs;
+            const expiresAt =
+                expiresAfter === false ? undefined : new Date(kube.now() + expiresAfter * 3_600_000).toISOString();
             const k0sPath = await connection.locateBinary(deadline);
             const { token, id: tokenId } = await helperController.createJoinToken(
-                { k0sPath, dataDir, role: "worker", expirySeconds },
+                { k0sPath, dataDir, role: "worker", expirySeconds: UNRECORDED_SECONDS },
                 deadline,
             );
             const server = parseJoinTokenServer(token);
@@ -45,9 +51,17 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
                     advice: "The token was revoked. Restart the controllers with `restartTriggers`, so that they load k0s.yaml.",
                 });
             }
-            await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: inputs.owner });
+            await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: tokenRecordOf(checked) });
+            await kube.setBootstrapTokenExpiry(tokenId, expiresAt);
             for (const warning of plan.warnings) logOf(inputs).warn(warning);
-            return buildState(inputs, plan, { token, tokenId, clusterId, caFingerprint, joinAddress, ...expiry });
+            return buildState(inputs, plan, {
+                token,
+                tokenId,
+                clusterId,
+                caFingerprint,
+                joinAddress,
+                ...omitUndefined({ expiresAt }),
+            });
         },
         WITH_RETRIES,
     );
@@ -59,7 +73,8 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
     const { plan, replacementReason } = await withListedCluster(
         inputs,
         async (connection, deadline) => {
-            const observation = await observeToken(connection, state, inputs, deadline);
+            await revokeUnstored(run, connection, inputs, deadline);
+            const observation = await observeToken(run, connection, state, inputs, deadline);
             if (observation.replacementReason === undefined)
                 await connection.kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + state.tokenId]: inputs.owner });
             return observation;
@@ -80,7 +95,7 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
 /** Only records drift. An error would abort the refresh of the whole stack. */
 export async function refresh(run: Run, state: JoinTokenState): Promise<JoinTokenState> {
     const { replacementReason, updateReason } = await withIssuingCluster(run, state, (connection, deadline) =>
-        observeToken(connection, state, state, deadline),
+        observeToken(run, connection, state, state, deadline),
     ).catch((error: unknown) => reasonsWithoutCluster(state, error));
     const drift = [replacementReason, updateReason].filter((reason) => reason !== undefined);
     for (const reason of drift) logOf(state).warn(reason);

@@ -21,7 +21,9 @@ import { apiServerNamesToResolve } from "../decide/api-access/stranded-workers";
 import type { JoinTokenInputs, JoinTokenState } from "../model/options/join-token";
 import { DEFAULT_WORKER_PROFILE } from "../model/settings/worker-config";
 import { waitForProfile } from "../stages/checks/worker-config";
+import type { Run } from "../run/run";
 import { clusterOf } from "./connect";
+import { listUnstoredTokens } from "./unstored";
 
 export async function gatherJoinFacts(
     connection: ClusterConnection,
@@ -70,6 +72,7 @@ export interface TokenObservation {
 }
 
 export async function observeToken(
+    run: Run,
     connection: ClusterConnection,
     state: JoinTokenState,
     inputs: JoinTokenInputs,
@@ -77,10 +80,12 @@ export async function observeToken(
 ): Promise<TokenObservation> {
     const facts = await gatherJoinFacts(connection, inputs, deadline);
     const plan = planJoinToken(facts, inputs);
+    const [unstoredId] = await listUnstoredTokens(run, connection.kube, inputs.owner);
+    const leftover = unstoredId && `a killed create has left the unused token ${unstoredId}`;
     return {
         plan,
         replacementReason: findReplacementReason(state, facts, await connection.kube.hasBootstrapToken(state.tokenId)),
-        updateReason: isRefusal(plan) ? plan.what : describeStaleUserData(state, plan),
+        updateReason: isRefusal(plan) ? plan.what : (describeStaleUserData(state, plan) ?? leftover),
     };
 }
 

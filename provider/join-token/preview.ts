@@ -10,6 +10,7 @@ import { joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/joi
 import type { CheckResult } from "../inputs/check";
 import { checkJoinToken, JOIN_TOKEN_FIELDS } from "../inputs/join-token";
 import type { JoinTokenInputs, JoinTokenState } from "../model/options/join-token";
+import { pendingTokenOf, TOKEN_INPUT } from "../model/program/hidden-inputs";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { parseControllers } from "../run/known-controllers";
 import type { Run } from "../run/run";
@@ -30,11 +31,14 @@ const RESERVED_BYTES = 4 * 1024;
 
 const REPLACING_INPUTS = ["expiresAfter", "triggers"];
 
-export async function check(run: Run, olds: RawObject, news: RawObject): Promise<CheckResult> {
-    const result = checkJoinToken(news);
+export async function check(run: Run, olds: RawObject, { intent, ...news }: RawObject): Promise<CheckResult> {
+    const checked = checkJoinToken(news);
+    const pendingToken = pendingTokenOf(olds, objectOrEmpty(intent)["phase"]);
+    const result = { ...checked, inputs: { ...checked.inputs, ...pendingToken } };
+    run.joinTokens.ownCreates.add(pendingToken[TOKEN_INPUT]);
     run.joinTokens.declared.add(news["owner"]);
-    if (result.failures.length > 0 || containsUnknown({ ...result.inputs, cluster: null })) return result;
-    const inputs = result.inputs as unknown as JoinTokenInputs;
+    if (result.failures.length > 0 || containsUnknown({ ...checked.inputs, cluster: null })) return result;
+    const inputs = checked.inputs as unknown as JoinTokenInputs;
     const size = Buffer.byteLength(renderUserData(inputs, { k0sVersion: "", clusterFlags: [] }, "")) + RESERVED_BYTES;
     if (size > EC2_USER_DATA_BYTES) {
         const reason = `the user data could exceed EC2's 16 KiB by ${size - EC2_USER_DATA_BYTES} bytes: shorten labels, taints, installFlags or environment`;
@@ -62,7 +66,7 @@ export async function diff(run: Run, state: JoinTokenState, inputs: JoinTokenInp
         ({ owner }) => run.outputs.controllers.find(String(owner))?.outs.clusterId === state.clusterId,
     );
     const predicted = predictReasons(pending, state, inputs);
-    const observed = await observeReasons(state, inputs, pending.length > 0);
+    const observed = await observeReasons(run, state, inputs, pending.length > 0);
     const replacementReason = observed.replacementReason ?? predicted.replacementReason;
     const reason = replacementReason ?? observed.updateReason ?? predicted.updateReason;
     if (reason !== undefined)
@@ -76,6 +80,7 @@ export async function diff(run: Run, state: JoinTokenState, inputs: JoinTokenInp
 
 /** `mayClusterChange`: this is a preview, and the controllers' updates may remove the reason for a refusal. */
 async function observeReasons(
+    run: Run,
     state: JoinTokenState,
     inputs: JoinTokenInputs,
     mayClusterChange: boolean,
@@ -86,7 +91,7 @@ async function observeReasons(
     let observation: TokenObservation;
     try {
         observation = await withListedCluster(known, (connection, deadline) =>
-            observeToken(connection, state, known, deadline),
+            observeToken(run, connection, state, known, deadline),
         );
     } catch (error) {
         return reasonsWithoutCluster(state, error);

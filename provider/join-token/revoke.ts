@@ -4,11 +4,12 @@ import { CommandError, MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
 import { hasSurelyExpired } from "../decide/join/plan-join-token";
-import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/options/join-token";
+import { JOIN_TOKEN_TYPE, type JoinTokenInputs, type JoinTokenState } from "../model/options/join-token";
 import { buildResourceUrn } from "../model/program/owner";
 import { JOIN_TOKEN_ANNOTATION_PREFIX, REVOKED_TOKEN_ANNOTATION } from "../model/membership/worker-group";
 import type { Run } from "../run/run";
 import { logOf, withIssuingCluster } from "./connect";
+import { listUnstoredTokens } from "./unstored";
 
 const STAGE = "revoking the join token";
 
@@ -20,9 +21,12 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
         return;
     }
     try {
-        const isRevoked = await withIssuingCluster(run, state, (connection, deadline) =>
-            invalidate(connection, state, deadline),
-        );
+        const isRevoked = await withIssuingCluster(run, state, async (connection, deadline) => {
+            if (connection.helperControllerFacts.clusterId !== clusterId) return false;
+            await invalidate(connection, tokenId, deadline);
+            await revokeUnstored(run, connection, state, deadline);
+            return true;
+        });
         if (isRevoked) {
             log.line(`revoked token ${tokenId}`, "quiet");
             return;
@@ -44,20 +48,26 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
     );
 }
 
-/** Returns false if this is not the token's cluster. */
-async function invalidate(
+/** Revokes the tokens that killed creates of this stack have left. */
+export async function revokeUnstored(
+    run: Run,
     cluster: ClusterConnection,
-    { tokenId, clusterId }: JoinTokenState,
+    inputs: JoinTokenInputs,
     deadline: Deadline,
-): Promise<boolean> {
+): Promise<void> {
+    for (const tokenId of await listUnstoredTokens(run, cluster.kube, inputs.owner)) {
+        await invalidate(cluster, tokenId, deadline);
+        logOf(inputs).line(`revoked token ${tokenId}, which a killed create has left`, "quiet");
+    }
+}
+
+async function invalidate(cluster: ClusterConnection, tokenId: string, deadline: Deadline): Promise<void> {
     const { helperController, helperControllerFacts, kube } = cluster;
-    if (helperControllerFacts.clusterId !== clusterId) return false;
     const k0sPath = await cluster.locateBinary(deadline);
     await helperController.invalidateJoinToken(k0sPath, helperControllerFacts.dataDir, tokenId, deadline);
     if (await kube.hasBootstrapToken(tokenId))
         throw new CommandError({ stage: STAGE, host: helperController.address, what: "its Secret still exists" });
     await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: null, [REVOKED_TOKEN_ANNOTATION]: tokenId });
-    return true;
 }
 
 function notRevokedError({ details }: MkeError, { tokenId, expiresAt, owner }: JoinTokenState): RefusedError {

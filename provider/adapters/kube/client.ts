@@ -153,6 +153,13 @@ class KubeClient implements Kube {
         return (await this.requester.find(({ core }) => core.readNamespacedSecret(secret))) !== undefined;
     }
 
+    async setBootstrapTokenExpiry(id: string, expiresAt: string | undefined): Promise<void> {
+        const body = { data: { expiration: expiresAt === undefined ? null : btoa(expiresAt) } };
+        await this.requester.request(({ core, mergePatch }) =>
+            core.patchNamespacedSecret({ namespace: "kube-system", name: `bootstrap-token-${id}`, body }, mergePatch),
+        );
+    }
+
     async workerTokens(): Promise<readonly WorkerToken[]> {
         const query = { fieldSelector: "type=bootstrap.kubernetes.io/token" };
         return (await this.requester.listRaw("/api/v1/namespaces/kube-system/secrets", parseWorkerToken, query)).flat();

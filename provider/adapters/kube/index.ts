@@ -47,6 +47,8 @@ export interface Kube {
     requireReadableSecret(namespace: string, name: string): Promise<void>;
     /** True if the Secret of the join token with this ID exists. */
     hasBootstrapToken(id: string): Promise<boolean>;
+    /** Changes when that token expires. `undefined` means never. */
+    setBootstrapTokenExpiry(id: string, expiresAt: string | undefined): Promise<void>;
     workerTokens(): Promise<readonly WorkerToken[]>;
     /**
      * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed

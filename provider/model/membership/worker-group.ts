@@ -1,4 +1,7 @@
-/** Annotations of `kube-system` show every stack that workers join with an `MkeJoinToken`. This one ends in a token's ID. */
+/**
+ * Annotations of `kube-system` show every stack that workers join with an `MkeJoinToken`. This one ends in a token's
+ * ID. Its value is the owner, to which a create appends its `TOKEN_INPUT`.
+ */
 export const JOIN_TOKEN_ANNOTATION_PREFIX = "pulumi-mke/join-token-";
 /** Outlasts the token, because `destroy` deletes the token before the controllers. */
 export const REVOKED_TOKEN_ANNOTATION = "pulumi-mke/revoked-join-token";

@@ -1,13 +1,21 @@
 /** The inputs that `check` adds for later runs. Pulumi stores them but does not display them, and they cause no update. */
+import { randomUUID } from "node:crypto";
 import { CASCADE_LIMIT_INPUT } from "./cascade";
 import { MANIFEST_INPUT } from "./manifest";
-import type { RawObject } from "../raw-object";
+import { type RawObject, UNKNOWN } from "../raw-object";
 
 /**
  * The ownership token that a create gives its node if it joins the host. Pulumi stores it before the create begins, so
  * a node that has the token of a pending create was joined by that create, and never stored.
  */
 export const TOKEN_INPUT = "__token";
+
+/** Pulumi passes no stored inputs to the `check` that precedes a create. An update plan permits an unknown value to change. */
+export function pendingTokenOf(olds: RawObject, phase: unknown): RawObject {
+    return "owner" in olds || phase === undefined
+        ? {}
+        : { [TOKEN_INPUT]: phase === "preview" ? UNKNOWN : randomUUID() };
+}
 
 /** The owners of the stored nodes that the program had dropped. It links them to the manifest beside it. */
 export const DEPARTING_INPUT = "__departing";

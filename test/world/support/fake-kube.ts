@@ -39,6 +39,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         },
         isReady: async () => true,
         hasBootstrapToken: async () => false,
+        setBootstrapTokenExpiry: async () => undefined,
         workerTokens: async () => [],
         requireReadableSecret: async () => undefined,
         now: () => NOW,
