@@ -222,6 +222,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npx --no-install pulumi-mke convert mke4.yaml --names address > index.ts", MKE_GUIDE],
         ["pulumi stack init prod", README_IN_LAB],
         ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
+        ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
         ["pulumi preview", cannot(MACHINES, MKE_GUIDE)],
         ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
         MKE_EXPORT,

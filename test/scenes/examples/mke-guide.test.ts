@@ -8,7 +8,7 @@ import * as sdk from "pulumi-mke";
 import { parse, stringify } from "yaml";
 import { HostsFolder, pulumiMke } from "../../cli/command";
 import { blocksOf, commandsOf } from "../../docs/blocks";
-import { isChange, isReset } from "../../world/engine/events";
+import { isChange, isReset, type Matcher, serviceActionOf, subscribe } from "../../world/engine/events";
 import { ForkedCases, serveCases } from "../../world/engine/forked-cases";
 import { type Phase, register } from "../../world/engine/sdk-program";
 import { connectionVia, withSimulation } from "../../world/engine/setup";
@@ -24,6 +24,8 @@ const ADDRESSES = { c1: "10.77.0.11", c2: "10.77.0.12", c3: "10.77.0.13", c4: "1
 const BALANCER = "192.0.2.200";
 const EXPORT = "mkectl config get";
 
+const isStop: Matcher = (event) => /^(stop|restart|end)$/.test(serviceActionOf(event));
+
 if (require.main === module) {
     serveCases(() =>
         withSimulation({ seed: 1 }, async (sim, stack) => {
@@ -38,7 +40,8 @@ if (require.main === module) {
         const cases = new ForkedCases(__filename);
         after(() => cases.close());
 
-        it("checks and adopts mkectl's cluster, replaces a controller, and exports the new hosts", () => cases.run(0));
+        it("checks and adopts mkectl's cluster, replaces a controller that has left the balancer, and exports the new hosts", () =>
+            cases.run(0));
     });
 }
 
@@ -70,12 +73,29 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
         ["c1", "c2", "c3", "w1"].map((name) => `${name}: write-file`),
     );
 
+    const edit = (changes: readonly string[]): void =>
+        writeFileSync("index.ts", changes.reduce(applyDiff, readFileSync("index.ts", "utf8")));
+    const [hooks = "", hooksOfC3 = "", ...replacement] = blocksOf(GUIDE, /^diff$/);
+    edit([hooks, ...[ADDRESSES.c1, ADDRESSES.c2, ADDRESSES.c3].map((host) => hooksOfC3.replace(ADDRESSES.c3, host))]);
+    await terminal.run("pulumi up");
+    assert.deepEqual(sim.events.slice(start).filter(isStop), []);
+
     balancer.register(sim.getHost("c4"));
-    writeFileSync("index.ts", blocksOf(GUIDE, /^diff$/).reduce(applyDiff, readFileSync("index.ts", "utf8")));
+    edit(replacement);
+    const targetsAtStops: string[] = [];
+    subscribe(sim, (event) => {
+        if (isStop(event))
+            targetsAtStops.push(
+                `${event.host}: ${balancer
+                    .inState("healthy")
+                    .map(({ name }) => name)
+                    .join(" ")}`,
+            );
+    });
     assert.match(await terminal.run("pulumi preview"), /10\.77\.0\.13 will be .*ERASED/);
     await terminal.run("pulumi up");
     const erased = sim.events.filter(isReset).map(({ host }) => host);
-    assert.deepEqual(erased, ["c3"]);
+    assert.deepEqual([erased, [...new Set(targetsAtStops)]], [["c3"], ["c3: c1 c2 c4"]]);
     assert.deepEqual(sim.cluster.etcd.voters.map(({ name }) => name).sort(), ["c1", "c2", "c4"]);
     const [first, successor] = [sim.getHost("c1"), sim.getHost("c4")];
     assert.deepEqual(successor.files.read(ENCRYPTION_CONFIG), first.files.read(ENCRYPTION_CONFIG));

@@ -118,11 +118,9 @@ export const SERVICE_SCRIPTS = {
             host.commandRunsUntil = world.clock.now + Number(operand);
             return world.clock.wait(Number(operand)).then(() => ["0", ""]);
         }
-        if (command === "iptables") {
-            const ports = [Number(words[words.indexOf("--dport") + 1])];
-            if (words[0] === "-I") closePorts(host, ports);
-            if (words[0] === "-D") openPorts(host, ports);
-        }
+        // A `-C` that only makes the command idempotent is ignored.
+        const [, change, port] = /\biptables (?:-w )?-([ID]) .*?--dport (\d+)/.exec(args.get("COMMAND")) ?? [];
+        if (change !== undefined) (change === "I" ? closePorts : openPorts)(host, [Number(port)]);
         if (command === "test" && words[0] === "-e") {
             const path = (words[1] ?? "").replace(/\$(\w+)/g, (_, name: string) => args.all[name] ?? "");
             return [files.exists(path) ? "0" : "1", ""];
