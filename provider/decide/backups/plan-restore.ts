@@ -60,7 +60,8 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         refuseMissingFiles(situation) ??
         refuseMissingEncryptionKeys(situation);
     if (refusal !== undefined) return refusal;
-    const peer = selectPeerAddress(target.host, target.inputs);
+    const formerPeers = backup.members.map(({ address }) => address);
+    const peer = selectPeerAddress(target.host, target.inputs, formerPeers);
     if (!peer.ok)
         return { ...refuse(peer.reason, []), advice: "List the host in the file, with its `privateAddress`." };
 

@@ -8,6 +8,10 @@ import { isOtherMachine } from "../identity/identity";
 import { findEtcdPeerAddress } from "../etcd/host-member";
 import { selectPeerAddress } from "./names";
 
+export function peerAddressesOf({ members }: Pick<ClusterFacts, "members">): string[] {
+    return members.flatMap(({ peerHosts }) => peerHosts);
+}
+
 /**
  * Selects the address by which the cluster knows a node: a controller's etcd peer address, or a worker's kubelet
  * address. The host's own address list is ambiguous once k0s runs, because it then includes CNI bridge addresses. The
@@ -18,7 +22,7 @@ import { selectPeerAddress } from "./names";
  * 2. For a controller: the peer address of its etcd member.
  * 3. The configured address (`privateAddress` or `--node-ip`).
  * 4. For a controller: the stored address.
- * 5. The SSH address (`host.address`).
+ * 5. The SSH address (`host.address`), unless a controller has a better one of the cluster's address family.
  * 6. An address from the state, the etcd member list or the Node. A worker prefers its Node's addresses.
  * 7. The machine's only address, preferring IPv4. A worker with several takes the first.
  *
@@ -35,21 +39,18 @@ export function addressOfExistingNode(
     if (state.peerAddress !== undefined && isOtherMachine(host, state)) return { ok: true, address: state.peerAddress };
     const storedAddresses = state.peerAddress === undefined ? [] : [state.peerAddress];
     const nodeAddresses = findNodeByName(cluster.nodes, state.nodeName)?.addresses ?? [];
-    const knownAddresses = [
-        ...storedAddresses,
-        ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
-        ...nodeAddresses,
-    ];
+    const peerAddresses = [...storedAddresses, ...peerAddressesOf(cluster)];
+    const knownAddresses = [...peerAddresses, ...nodeAddresses];
     // For a worker, trust the Node's addresses over the stored address. The stored address may have been guessed before
     // the kubelet registered the Node.
     if (inputs.role === "worker") {
         const isNodeOnThisHost = haveCommonAddress(nodeAddresses, host.addresses);
-        return selectPeerAddress(host, inputs, isNodeOnThisHost ? nodeAddresses : knownAddresses);
+        return selectPeerAddress(host, inputs, [], isNodeOnThisHost ? nodeAddresses : knownAddresses);
     }
     // A controller's SSH address may differ from its peer address. If the machine still has the stored peer address,
     // pass that address in place of the SSH address, so that it takes priority.
     const [address = host.address] = intersectAddresses(storedAddresses, host.addresses);
-    const selection = selectPeerAddress({ ...host, address }, inputs, knownAddresses);
+    const selection = selectPeerAddress({ ...host, address }, inputs, peerAddresses, knownAddresses);
     if (!selection.ok) return selection;
     // If the host's etcd member can be identified, the member's actual peer address overrides the selection.
     return { ...selection, address: findEtcdPeerAddress(host, cluster) ?? selection.address };

@@ -73,12 +73,15 @@ export type PeerAddressResult =
  *    because a running k0s adds bridge addresses, which would make rule 4 ambiguous.
  * 4. The machine's only address, preferring IPv4.
  *
+ * For a controller, rules 2 and 4 prefer the address families of `clusterAddresses`, which may also be CIDRs.
+ *
  * If several addresses remain, a worker takes the first, because its address is used only to recognise the worker. A
  * controller is refused, because a wrong guess would become its permanent peer address in etcd.
  */
 export function selectPeerAddress(
     host: Pick<HostFacts, "address" | "addresses">,
     inputs: Pick<NodeInputs, "privateAddress" | "role"> & Partial<Pick<NodeInputs, "installFlags">>,
+    clusterAddresses: readonly string[],
     knownAddresses: readonly string[] = [],
 ): PeerAddressResult {
     const hostAddresses = host.addresses.map(normalizeAddress);
@@ -92,20 +95,27 @@ export function selectPeerAddress(
             reason: `${input} ${missing} is not an address of the machine, which has ${hostAddresses.join(", ") || "none"}`,
         };
     }
-    if (hostAddresses.includes(normalizeAddress(host.address)))
-        return { ok: true, address: normalizeAddress(host.address) };
+    const ofFamily = hostAddresses.filter((address) => clusterAddresses.some((other) => isSameFamily(address, other)));
+    const eligible = inputs.role !== "worker" && usableAddresses(ofFamily).length > 0 ? ofFamily : hostAddresses;
+    if (eligible.includes(normalizeAddress(host.address))) return { ok: true, address: normalizeAddress(host.address) };
     const [knownAddress] = intersectAddresses(hostAddresses, knownAddresses);
     if (knownAddress !== undefined) return { ok: true, address: knownAddress };
-    const candidates = usableAddresses(hostAddresses);
+    const candidates = usableAddresses(eligible);
     const [first] = candidates;
     if (first === undefined) return { ok: false, reason: "the machine has no address but loopback" };
     if (candidates.length === 1 || inputs.role === "worker") return { ok: true, address: first };
+    const family = hostAddresses.includes(normalizeAddress(host.address)) ? " of the cluster's address family" : "";
     return {
         ok: false,
         reason:
-            `${host.address} is not one of the machine's addresses (${candidates.join(", ")}): set privateAddress ` +
+            `${host.address} is not one of the machine's addresses${family} (${candidates.join(", ")}): set privateAddress ` +
             "to the one to use",
     };
+}
+
+/** Accepts IP addresses and CIDRs. */
+export function isSameFamily(address: string, other: string): boolean {
+    return address.includes(":") === other.includes(":");
 }
 
 function usableAddresses(addresses: readonly string[]): string[] {

@@ -12,6 +12,7 @@ import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
+import { networkRangesOf } from "../../model/settings/values";
 import { parseOwner } from "../../model/program/owner";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf } from "../identity/identity";
@@ -181,7 +182,7 @@ function planBootstrapOnHost(
     if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);
     const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return refuse(unsupported, [], "version-mismatch");
-    const peer = selectPeerAddress(host, inputs);
+    const peer = selectPeerAddress(host, inputs, networkRangesOf(inputs).services);
     if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);
     return (

@@ -4,6 +4,7 @@
 import { isSameMachine, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { networkRangesOf } from "../../model/settings/values";
 import { refuseOtherArchitecture } from "../host/architecture";
 import { nameCollisions, refuseInvalidNodeName, duplicateMachineIdRefusal } from "../host/collisions";
 import { versionSkewProblems } from "../host/component-versions";
@@ -92,8 +93,12 @@ export function refuseFutureJoins(refusals: JoinRefusals): Refusal | undefined {
     };
 }
 
-export function addressOfNode({ host, inputs }: FutureNode): string {
-    const peer = selectPeerAddress(host, inputs);
+/** Without `clusterAddresses`, the cluster does not exist yet, and gets its address families from its Service ranges. */
+export function addressOfNode(
+    { host, inputs }: FutureNode,
+    clusterAddresses = networkRangesOf(inputs).services,
+): string {
+    const peer = selectPeerAddress(host, inputs, clusterAddresses);
     return peer.ok ? peer.address : host.address;
 }
 
@@ -116,7 +121,7 @@ function refuseIncompatibleBinary(
  */
 function refuseDuplicateAddress(node: FutureNode, earlierNodes: readonly FutureNode[]): Refusal | undefined {
     const { host, inputs } = node;
-    const peer = selectPeerAddress(host, inputs);
+    const peer = selectPeerAddress(host, inputs, networkRangesOf(inputs).services);
     if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const isAddressCertain = inputs.role !== "worker" || inputs.privateAddress !== undefined;
     const conflictingNode = earlierNodes.find(

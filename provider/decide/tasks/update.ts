@@ -14,6 +14,7 @@ import { removeUnreachableCommand } from "../../model/program/intent";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import { withRestoredValues } from "../declared/restore";
 import { decideValueDrift } from "../declared/values";
+import { peerAddressesOf } from "../host/known-address";
 import { nodeNameOf } from "../host/names";
 import { findPendingJoinBlocker } from "../rollout/pending-joins";
 import type { RemovePlan } from "../plans/plan";
@@ -280,7 +281,8 @@ export function decideRebuild(facts: Facts): RemovalDecision {
     return decideWithGuards(facts, ({ host, inputs, state }) => {
         if (host === undefined) return refuseUnreachableHost(facts);
         // A new machine may have another name and another address than the old one.
-        const newIdentity = { nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) };
+        const peerAddress = addressOfNode({ host, inputs }, peerAddressesOf(facts.cluster));
+        const newIdentity = { nodeName: nodeNameOf(host, inputs), peerAddress };
         const situation = { ...toMatrixSituation(facts), host };
         const rejoinsAs = isOtherMachine(host, state) ? newIdentity : facts;
         const removal = planRebuild(situation, rejoinsAs);

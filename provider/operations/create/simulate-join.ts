@@ -10,6 +10,7 @@
 import type { Host } from "../../adapters/host";
 import { withHiddenFiles } from "../../adapters/host/hide-files";
 import { CONFIG_PATH, TOKEN_PATH } from "../../adapters/k0s/paths";
+import { peerAddressesOf } from "../../decide/host/known-address";
 import { nodeNameOf } from "../../decide/host/names";
 import type { Findings } from "../../decide/preview/findings";
 import { withoutFutureMembers } from "../../decide/preview/live-preview";
@@ -76,7 +77,7 @@ export function predictRebuildJoin(round: ReconcileRound<RebuildRemoval>, hostFa
             // If a new machine has taken over the SSH address, the old Node name and peer address may not apply.
             ...(isOtherMachine(hostFacts, facts.state) && {
                 nodeName: nodeNameOf(hostFacts, facts.inputs),
-                peerAddress: addressOfNode(node),
+                peerAddress: addressOfNode(node, peerAddressesOf(facts.cluster)),
             }),
         },
     );

@@ -14,6 +14,7 @@ import { Deadline } from "../../basics/deadline";
 import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { readCluster } from "../../cluster/cluster-view";
+import { peerAddressesOf } from "../../decide/host/known-address";
 import { nodeNameOf, selectPeerAddress } from "../../decide/host/names";
 import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { withoutNodes } from "../../decide/dead-nodes/predecessors";
@@ -235,7 +236,7 @@ async function planSuccessor(
     // `host` is the predicted state at the time of the join, whereas `actualHost` is the state now.
     const { host, inputs } = willBeReset ? successorOnResetHost(beforeReset, predecessor) : beforeReset;
     const session = { ...baseSession, inputs };
-    const address = selectPeerAddress(host, inputs, [old.peerAddress ?? old.host]);
+    const address = selectPeerAddress(host, inputs, peerAddressesOf(cluster), [old.peerAddress ?? old.host]);
     if (!address.ok) return { ...refuse(address.reason, []), advice: "Correct `privateAddress`." };
     const facts = buildFacts(session, {
         host,

@@ -9,14 +9,17 @@ describe("names and addresses", () => {
         const own = ["10.0.0.3", "172.17.0.1", "10.244.0.1"];
         const host = { address: "c3.example", addresses: own };
         const inputs = { role: "controller+worker" } as const;
-        assert.equal(selectPeerAddress(host, inputs).ok, false);
-        assert.deepEqual(selectPeerAddress(host, inputs, ["10.0.0.9", "10.0.0.3"]), { ok: true, address: "10.0.0.3" });
+        assert.equal(selectPeerAddress(host, inputs, []).ok, false);
+        assert.deepEqual(selectPeerAddress(host, inputs, [], ["10.0.0.9", "10.0.0.3"]), {
+            ok: true,
+            address: "10.0.0.3",
+        });
     });
 
     it("reads both IP families from the kubelet's flags, with the first as primary", () => {
         const installFlags = ["--kubelet-extra-args=--v=2 --node-ip=10.0.0.3,2001:db8::3"];
         const host = { address: "c3.example", addresses: ["172.17.0.1", "10.0.0.3", "2001:db8::3"] };
-        assert.deepEqual(selectPeerAddress(host, { role: "controller", installFlags }), {
+        assert.deepEqual(selectPeerAddress(host, { role: "controller", installFlags }, []), {
             ok: true,
             address: "10.0.0.3",
         });
@@ -59,7 +62,7 @@ describe("names and addresses", () => {
     for (const [what, host, own, privateAddress, role, expected] of cases) {
         it(`chooses ${what}`, () => {
             const inputs = { role, ...omitUndefined({ privateAddress }) };
-            const found = selectPeerAddress({ address: host, addresses: own }, inputs);
+            const found = selectPeerAddress({ address: host, addresses: own }, inputs, []);
             assert.equal(found.ok ? found.address : undefined, expected);
         });
     }
