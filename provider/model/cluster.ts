@@ -152,6 +152,8 @@ export interface NodeObject {
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */
     readonly machineId: string;
+    /** `status.nodeInfo.bootID`. */
+    readonly bootId?: string;
     /** Undefined if the kubelet has not reported its port. */
     readonly kubeletPort: number | undefined;
     readonly kubeletVersion?: string;

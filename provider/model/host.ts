@@ -33,6 +33,8 @@ export interface HostFacts {
     /** The address that the host was reached at, from the `host` input. */
     readonly address: string;
     readonly machineId: string;
+    /** The ID in the state, if the host has proved to be that machine with a new ID. The probe does not set it. */
+    readonly formerMachineId?: string;
     /** The kernel's ID of the current boot. */
     readonly bootId?: string;
     /** cloud-init has not finished, so the host name and the mounts may still change. */

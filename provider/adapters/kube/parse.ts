@@ -40,6 +40,7 @@ export const parseNode: Parse<NodeObject> = (json) => {
         ...(metadata.time("deletionTimestamp") !== undefined && { deleting: true }),
         ...omitUndefined({
             createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || undefined,
+            bootId: status.object("nodeInfo").string("bootID") || undefined,
             notReadyReason: notReadyReasonOf(ready),
             volumesAttached: undefinedIfEmpty(
                 status.list("volumesAttached").map((volume) => volume.requiredString("name")),

@@ -78,10 +78,9 @@ export function checkHostOwnership(
     };
 }
 
-/** True if the state has a machine ID and the host's differs. */
+/** True if the state has a machine ID and the host's differs, unless `recognizeMachine` has recognised the host. */
 export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): boolean {
-    const storedMachineId = state?.machineId;
-    return storedMachineId !== undefined && storedMachineId !== "" && host.machineId !== storedMachineId;
+    return ![undefined, "", host.machineId, host.formerMachineId].includes(state?.machineId);
 }
 
 function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {

@@ -19,6 +19,7 @@ import { hasHeartbeat, type NodeLiveness, assessLiveness } from "../dead-nodes/l
 import { describeMember } from "../health/cluster-health";
 import { isProviderRequestedLeave, type VerdictReport } from "../etcd/etcd-verdict";
 import { checkHostOwnership } from "../identity/identity";
+import { findStoredMember, READOPT_ADVICE } from "../identity/new-machine-id";
 import { canReachOriginalHost, findTargetNode, removalTargetAddresses } from "./removal-target";
 import { isForeignClusterScenario } from "../identity/scenario";
 import { refuseUnverifiedEtcd } from "../etcd/unresponsive-etcd";
@@ -191,7 +192,12 @@ function skipHostSteps(planOutline: RemovalOutline, note: string): RemovalOutlin
 
 /** Plans a removal from the cluster only, without access to the host. */
 function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline | Refusal {
-    const { host, role, cluster } = situation;
+    const { host, role, cluster, state } = situation;
+    // The host would keep running k0s without its member, and could not join again.
+    if (host !== undefined && state !== undefined && findStoredMember(host, state, cluster)?.health === "healthy") {
+        const what = "the host runs this node's healthy etcd member, but its machine ID differs from the one in state";
+        return { ...refuse(what, [], "other-machine"), advice: READOPT_ADVICE };
+    }
     // Another machine may have the address now, and its facts do not apply to the original node.
     const clusterOnly = { ...situation, host: undefined };
     const verdict = verdictOf(clusterOnly);

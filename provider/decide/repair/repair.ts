@@ -32,7 +32,7 @@ import { isBrieflyNotReady } from "../health/cluster-health";
 import type { VerdictReport } from "../etcd/etcd-verdict";
 import { isOtherMachine, ownershipMarkerOf } from "../identity/identity";
 import { refuseMovedController } from "../etcd/moved-controller";
-import { planReplacedMachineRepair } from "./replaced-machine";
+import { planNewMachineId, planReplacedMachineRepair } from "./replaced-machine";
 import { awaitsNetwork, describeNotReady } from "../health/readiness";
 import { failRepairIfRenamed } from "../identity/renamed-host";
 import { runsWorker } from "../identity/role";
@@ -87,7 +87,10 @@ export function planNodeRepair(situation: RepairSituation): Repair {
     const ghostReport = reportOnly(describeGhosts(situation.ghosts ?? [], cluster, situation.owner));
     const repair = mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
-        mergeRepairs(planMetadataRepair(situation, scenario.scenario), ghostReport),
+        mergeRepairs(
+            mergeRepairs(planMetadataRepair(situation, scenario.scenario), planNewMachineId(situation)),
+            ghostReport,
+        ),
     );
     return isInstalledInThisCluster(scenario.scenario) ? withStartRepair(repair, situation) : repair;
 }

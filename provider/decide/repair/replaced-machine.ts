@@ -2,6 +2,7 @@ import { otherDrift } from "../../model/drift";
 import { nodeKindOf } from "../../model/inputs";
 import { type NodeLiveness, LIVENESS_RECHECK_SECONDS, assessLiveness } from "../dead-nodes/liveness";
 import { ownershipMarkerOf } from "../identity/identity";
+import { READOPT_ADVICE } from "../identity/new-machine-id";
 import { interruptedMembershipChange, verdictOf } from "../plans/plan-common";
 import {
     etcdDrift,
@@ -12,10 +13,19 @@ import {
     type RepairSituation,
 } from "./repair-plan";
 import { repairRowFor } from "../tables/repair-table";
-import { classifyHostScenario } from "../identity/scenario";
+import { classifyHostScenario, findNodeOfHost } from "../identity/scenario";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 
 const MACHINE_ID_DRIFT = "the host's machine ID differs from the one in state";
+
+/** Stores the new ID of a machine that is still the node. A kubelet reports that ID only after a restart. */
+export function planNewMachineId({ host, cluster, nodeName }: RepairSituation): Repair {
+    if (host.formerMachineId === undefined) return NO_REPAIR;
+    const node = findNodeOfHost(host, cluster, nodeName);
+    const drift = [otherDrift("the host has a new machine ID, but is the same machine")];
+    const needsRestart = node !== undefined && node.machineId !== host.machineId;
+    return { ...NO_REPAIR, drift, action: "adopt", ...(needsRestart && { loadsSettings: true }) };
+}
 
 /**
  * Plans the repair of a node whose machine was replaced outside Pulumi. For example, the VM of w1 was recreated at the
@@ -45,7 +55,13 @@ export function planReplacedMachineRepair(
     const scenario = classifyHostScenario(host, cluster, nodeName);
     // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
-    if (!isBlank) return unrepairableDrift([MACHINE_ID_DRIFT], "unknown-state");
+    if (!isBlank) {
+        const isCopyOfDisk = host.marker !== undefined && host.marker.token === state.token;
+        return {
+            ...unrepairableDrift([MACHINE_ID_DRIFT], "unknown-state"),
+            ...(isCopyOfDisk && { advice: READOPT_ADVICE }),
+        };
+    }
     // The "verdict" is the state of the old node's etcd membership. `host` is left out, as it describes the new
     // machine.
     const verdict = verdictOf({ ...situation, host: undefined });

@@ -14,6 +14,7 @@ import { Deadline } from "../../basics/deadline";
 import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { readCluster } from "../../cluster/cluster-view";
+import { recognizeMachine } from "../../decide/identity/new-machine-id";
 import { peerAddressesOf } from "../../decide/host/known-address";
 import { nodeNameOf, selectPeerAddress } from "../../decide/host/names";
 import type { SkippedPreparation } from "../../decide/join/early-copy";
@@ -129,7 +130,11 @@ export function withPlannedSuccessor<T>(
     return withSession(node, async (session) => {
         // Skipping is safe, because the delete refuses to remove the only controller.
         if (session.isOnlyController) return action({ skipped: "its predecessor is the only controller" });
-        const host = await probeSuccessorHost(session, isInService);
+        const probed = await probeSuccessorHost(session, isInService);
+        const host =
+            probed && isOtherMachine(probed, old) && probed.marker?.token === old.token
+                ? recognizeMachine(probed, old, await readClusterFacts(session))
+                : probed;
         // In the next two cases, the old machine is no longer at its address. Skipping is safe, because the delete then
         // resets no host.
         if (host === undefined) return action({ skipped: "the host is unreachable, or has another SSH host key" });

@@ -21,6 +21,7 @@ import type { TargetEtcd, UnresponsiveEtcd } from "../../decide/plans/plan-types
 import { assessLiveness } from "../../decide/dead-nodes/liveness";
 import { findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
 import { isOtherMachine } from "../../decide/identity/identity";
+import { recognizeMachine, withCurrentMachineId } from "../../decide/identity/new-machine-id";
 import type { Facts, Situation } from "../../decide/tasks/facts";
 import { findEffects, recordsOf } from "../../effects";
 import type { HeldLock } from "../../lock";
@@ -145,7 +146,7 @@ export function buildFacts(
     return {
         ...situation,
         inputs,
-        state,
+        state: withCurrentMachineId(state, situation.host, situation.cluster),
         isOnlyController,
         // The inputs as the program specifies them. `inputs` has the k0s version that a join would install instead.
         requested: node.inputs,
@@ -229,7 +230,7 @@ async function gatherSituation(
     }
     const probeResult = acceptsNewHostKey ? await probe() : firstProbe;
     if ("failure" in probeResult) return situationWithoutHost(session, probeResult.failure, cluster);
-    const { host } = probeResult;
+    const host = recognizeMachine(probeResult.host, state, cluster);
     if (!session.isOnlyController && isHelperItself(host, cluster))
         throw new OwnHelperError(host.address, cluster.helperController.address);
     // The host may have been renamed or replaced. The node is still the one in the state.

@@ -53,6 +53,7 @@ export function nodeStatus(host: SimHost, { nodeAddress, nodeName, version }: No
             architecture: arch,
             containerRuntimeVersion: "containerd://1.7.28",
             kubeletVersion: version.replace(/\+.*$/, ""),
+            bootID: `${host.machineId}-${host.bootCount}`,
             machineID: host.machineId,
             systemUUID: host.machineId,
             operatingSystem: "linux",
