@@ -51,12 +51,7 @@ const sameMachineScenes = ["c2", "w1"].flatMap((name): SceneCase[] => [
         title: `up stores the new ID of ${name} without a reboot, and restarts k0s to report it`,
         start: START,
         async play(scene) {
-            const host = scene.sim.getHost(name);
-            host.machineId = NEW_ID;
-            // The simulation derives the boot ID from the machine ID.
-            scene.sim.cluster.store.update(RESOURCES.nodes, name, ({ status }) => {
-                Object.assign(status?.["nodeInfo"] ?? {}, { bootID: `${NEW_ID}-${host.bootCount}` });
-            });
+            scene.sim.getHost(name).machineId = NEW_ID;
             await assertKept(scene, name);
             assert.match(JSON.stringify(scene.node(name)?.status), new RegExp(`"machineID":"${NEW_ID}"`));
         },

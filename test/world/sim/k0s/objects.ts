@@ -53,7 +53,7 @@ export function nodeStatus(host: SimHost, { nodeAddress, nodeName, version }: No
             architecture: arch,
             containerRuntimeVersion: "containerd://1.7.28",
             kubeletVersion: version.replace(/\+.*$/, ""),
-            bootID: `${host.machineId}-${host.bootCount}`,
+            bootID: host.bootId,
             machineID: host.machineId,
             systemUUID: host.machineId,
             operatingSystem: "linux",

@@ -58,6 +58,7 @@ export class SimHost {
     lastPid = 699;
     /** The number of reboots, from which the boot ID is derived. */
     bootCount = 0;
+    private replacementCount = 0;
     /** The downtime during a reboot. */
     bootSeconds = 45;
     /** The command lines of all SSH commands, as a process list would show them. */
@@ -213,6 +214,7 @@ export class SimHost {
             this.world.disconnect(this);
             this.files = new FileSystem((pid) => this.executableOf(pid));
             this.units = new ServiceManager(this);
+            this.replacementCount += 1;
             this.machineId = this.world.random.hex(32);
             this.hostKey = newSshKey();
             this.kubeletName = undefined;
@@ -221,6 +223,11 @@ export class SimHost {
             this.powered = true;
             this.createBaseFiles();
         });
+    }
+
+    /** Changes with each boot, and with the machine. */
+    get bootId(): string {
+        return `${this.name}-${this.replacementCount}-${this.bootCount}`;
     }
 
     recordEvent(description: string): void {

@@ -69,7 +69,7 @@ function machineFacts(host: SimHost, dataDir: string): Facts {
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
     return {
         "machine-id": host.machineId,
-        "boot-id": `${host.machineId}-${host.bootCount}`,
+        "boot-id": host.bootId,
         "host-name": host.hostName,
         address: host.addresses,
         "os-release-b64": fileBase64(host, "/etc/os-release"),
