@@ -223,7 +223,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps: (operation, { reconfigure, upgrade, rollback }) =>
             (upgrade ?? rollback) === undefined &&
             reconfigure.value?.unit &&
-            step(checkFlags, { host: operation.target, path: serviceBinaryPath(operation) }),
+            step(checkFlags, { host: operation.target, pathOf: () => serviceBinaryPath(operation) }),
     },
     {
         name: "the kubelet's next API server",

@@ -36,7 +36,7 @@ describe("copying k0s to a large pool in advance", function () {
         const host = openTarget(node).bindToMachine({ machineId: String(outs["machineId"]) });
 
         await Prefetch.runWithCleanup(node, async (prefetch) => {
-            const source = { host, path: "/usr/local/bin/k0s", version: K0S_VERSION, arch: "amd64" };
+            const source = { host, pathOf: () => "/usr/local/bin/k0s", version: K0S_VERSION, arch: "amd64" };
             assert.equal(prefetch.copyToDependents(source), workers.length);
             await nextTurn();
         });
@@ -68,7 +68,7 @@ describe("copying a worker's image bundle in advance", function () {
         await Prefetch.runWithCleanup(node, async (prefetch) => {
             prefetch.copyToDependents({
                 host: helper,
-                path: "/usr/local/bin/k0s",
+                pathOf: () => "/usr/local/bin/k0s",
                 version: K0S_VERSION,
                 arch: "amd64",
             });

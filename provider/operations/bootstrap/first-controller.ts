@@ -98,7 +98,7 @@ async function attemptBootstrap(
     // Once k0s has started, its binary is copied to the dependents' hosts ahead of their joins.
     const binary = {
         host: bootstrapNode.target,
-        path: bootstrapNode.inputs.k0s.installPath,
+        pathOf: () => bootstrapNode.inputs.k0s.installPath,
         version: plan.version,
         arch: hostFacts.arch,
     };

@@ -17,7 +17,7 @@ export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
         const { kind, inputs } = operation;
-        const path = (await binary.locate?.(deadline)) ?? binary.path;
+        const path = await binary.pathOf(deadline);
         const error = await binary.host.assets.findFlagError(path, kind, inputs.installFlags, deadline);
         if (error === undefined) return;
         throw hostRefusal(operation, {
@@ -37,8 +37,9 @@ export const checkFlags = onlyIf(
 export function findJoinBinary(operation: HostOperation): InstalledBinary | undefined {
     const { target, hostFacts, prefetchedBinaryPath } = operation;
     const version = joinVersionOf(operation);
-    if (hostFacts.binary?.version === version) return { host: target, path: hostFacts.binary.path };
+    const onTarget = (path: string): InstalledBinary => ({ host: target, pathOf: () => path });
+    if (hostFacts.binary?.version === version) return onTarget(hostFacts.binary.path);
     const onHelper = helperBinary(operation);
     if (onHelper.version === version) return onHelper;
-    return prefetchedBinaryPath === undefined ? undefined : { host: target, path: prefetchedBinaryPath };
+    return prefetchedBinaryPath === undefined ? undefined : onTarget(prefetchedBinaryPath);
 }

@@ -58,7 +58,8 @@ export const testBinaryTransfer = stage(
         try {
             const actualVersion = await target.k0sVersion(path, deadline);
             if (actualVersion !== desiredVersion) throw versionMismatchError(operation, actualVersion, desiredVersion);
-            if (findJoinBinary(operation) === undefined) await checkFlags(operation, { host: target, path });
+            if (findJoinBinary(operation) === undefined)
+                await checkFlags(operation, { host: target, pathOf: () => path });
         } finally {
             await target.removeFiles([path], deadline);
         }

@@ -152,21 +152,19 @@ export function hasExplicitSource({ k0s }: NodeInputs): boolean {
 /** A k0s binary on a controller, for nodes whose inputs specify no source. */
 export interface BinarySource {
     readonly host: Host;
-    readonly path: string;
     readonly version: string;
     readonly arch: string;
-    /** Returns the current path, if `path` may have become outdated. */
-    readonly locate?: (deadline: Deadline) => Promise<string>;
+    /** The path of a running k0s can change with each restart. */
+    readonly pathOf: (deadline: Deadline) => string | Promise<string>;
 }
 
 export function helperBinary({ cluster }: Pick<HostOperation, "cluster">): BinarySource {
     const { helperController, helperControllerFacts } = cluster;
     return {
         host: helperController,
-        path: helperControllerFacts.k0sPath,
         version: helperControllerFacts.k0sVersion,
         arch: helperControllerFacts.arch,
-        locate: (deadline) => cluster.locateBinary(deadline),
+        pathOf: (deadline) => cluster.locateBinary(deadline),
     };
 }
 
@@ -186,7 +184,7 @@ export async function copyBinaryFrom(
     const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
     if (refusal !== undefined)
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
-    const sourcePath = (await source.locate?.(deadline)) ?? source.path;
+    const sourcePath = await source.pathOf(deadline);
     await copyFromHelper(source.host, sourcePath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );

@@ -45,7 +45,7 @@ export async function stageWorkerDowngrade(
     { target, inputs, hostFacts, plan }: RestoreContext,
 ): Promise<void> {
     const { version } = plan;
-    const source = { host: target, path: inputs.k0s.installPath, version, arch: hostFacts.arch };
+    const source = { host: target, pathOf: () => inputs.k0s.installPath, version, arch: hostFacts.arch };
     const change = {
         from: worker.hostFacts.binary?.version ?? "",
         to: version,

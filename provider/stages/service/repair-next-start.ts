@@ -81,7 +81,7 @@ async function restoreBinary(
     const { k0s } = operation.inputs.k0s.version === version ? operation.inputs : applied;
     const inputs = { ...applied, k0s: { ...k0s, version } };
     const staged = await stageUpgradeBinary({ ...operation, inputs }, change, helperBinary(operation));
-    if (!(await target.exists(path, deadline))) await target.moveFile(staged.path, path, deadline);
+    if (!(await target.exists(path, deadline))) await target.moveFile(await staged.pathOf(deadline), path, deadline);
 }
 
 /** Writes the k0s.yaml that a join would write, provided that the controller loses no setting by that. */

@@ -35,7 +35,12 @@ export const stageUpgradeBinary = loggedStage(
             hostFacts: { arch },
         } = machine;
         const stagedBinary = stagedBinaryPath(binary);
-        const toBinarySource = (path: string): BinarySource => ({ host: target, path, version: to, arch });
+        const toBinarySource = (path: string): BinarySource => ({
+            host: target,
+            pathOf: () => path,
+            version: to,
+            arch,
+        });
         for (const path of [stagedBinary, binary]) {
             if (await isDesiredBinary(machine, path, deadline))
                 return stageValue(toBinarySource(path), nothingToDo(`${path} is already ${to}`));
