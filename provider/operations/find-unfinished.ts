@@ -10,7 +10,7 @@ import { reasonOf } from "../basics/errors";
 import { withCluster } from "../cluster/with-cluster";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
-import { unreachableHostAdvice } from "../decide/tasks/update";
+import { unreachableHostAdvice } from "../decide/repair/refuse-repair";
 import { findEffects, recordsOf } from "../effects";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";

@@ -3,14 +3,11 @@
  * k0s service, and it applies changes to the program, such as a new k0s version. The functions here change nothing.
  * They turn `Facts` (the observed host, cluster and Pulumi run) into a plan, or into a `Refusal` that fails the update.
  */
-import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { firstLine } from "../../basics/text";
 import { optionsOf } from "../../model/options/defaults";
-import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
+import type { Drift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
-import { removeUnreachableCommand } from "../../model/program/intent";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import { withRestoredValues } from "../declared/restore";
 import { decideValueDrift } from "../declared/values";
@@ -23,24 +20,17 @@ import { hasUpgradeOrMaintenance, planTurn, type TurnPlan } from "../rollout/pla
 import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { planRebuild } from "../removal/rebuild";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
+import { refuseOtherHostKey, refuseRepair, unreachableDrift } from "../repair/refuse-repair";
 import { planNodeRepair } from "../repair/repair";
 import { isNodeWorking, type Repair } from "../repair/repair-plan";
 import { causesDisruption, withoutRepairs, type PendingWork } from "../rollout/change-sequence";
 import type { RolloutSituation } from "../rollout/rollout-blockers";
-import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { departingControllers, exemptDeparting } from "../removal/departing-nodes";
 import { isOtherMachine } from "../identity/identity";
 import { mayReclaim } from "../identity/moved-node";
 import { decideAdd, refuseUnreachableHost } from "./add";
 import { computeChanges, type InputChanges, listKeptDropIns } from "./changes";
-import {
-    type Facts,
-    toMatrixSituation,
-    decideWithGuards,
-    hasPartialChanges,
-    type Plan,
-    decideWithoutDeadNodes,
-} from "./facts";
+import { type Facts, toMatrixSituation, decideWithGuards, type Plan, decideWithoutDeadNodes } from "./facts";
 import { type RemovalDecision, refuseIfRemovingHelper } from "./remove";
 import { addressOfNode } from "../join/future-joins";
 import { type Impact, mayRedirect, permits } from "../../model/rollout/impact";
@@ -156,6 +146,7 @@ function decideAnnouncedUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | 
     const whole = decideNodeUpdate(facts, edit);
     if (isRefusal(whole)) return whole;
     const impact = impactOf(whole, facts.requested);
+    if (whole.drift.length === 0 && permits(announced, impact)) return whole;
     // A broken node may need the declared values to recover.
     const mayLeaveEdits = whole.kind === "update-in-place" && isNodeWorking(whole.repair);
     const plan = mayLeaveEdits && !permits(announced, "restart") ? decideNodeUpdate(facts, edit, announced) : whole;
@@ -295,63 +286,4 @@ export function decideRebuild(facts: Facts): RemovalDecision {
 export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): string {
     const isNewWorker = host !== undefined && inputs.role === "worker" && isOtherMachine(host, state);
     return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
-}
-
-type FailedRepair = Pick<Repair, "drift" | "shouldRecheck"> & Partial<Repair>;
-
-function unreachableDrift({
-    inputs,
-    unreachableReason = "the host is unreachable",
-    loginRejected,
-}: Facts): FailedRepair {
-    const advice = unreachableHostAdvice(inputs.host);
-    return { drift: [otherDrift(unreachableReason)], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
-}
-
-export function unreachableHostAdvice(host: string): string {
-    return (
-        "Run again once SSH works. If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
-        `run \`${removeUnreachableCommand([host])}\`.`
-    );
-}
-
-function refuseRepair(
-    facts: Facts,
-    { drift, topic, advice = "", shouldRecheck, recheckSeconds }: FailedRepair,
-): Refusal {
-    return {
-        ...refuse(summarizeDrift(drift), [], topic, shouldRecheck),
-        stage: "repairing",
-        advice: `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect} ${advice}`.trimEnd(),
-        adviceStatesEffect: true,
-        failsWithoutWaiting: true,
-        ...omitUndefined({ recheckSeconds }),
-    };
-}
-
-/**
- * Refuses to update a host whose SSH host key has changed. How long the refusal lasts depends on the expected key:
- * - A key from `connection.hostKey` is enforced until the user changes that input.
- * - A key that is only recorded in the Pulumi state is enforced while the old node is alive. A machine that was just
- *   replaced may still appear alive in the cluster, so the caller rechecks for a while before it fails.
- */
-function refuseOtherHostKey(facts: Facts): Refusal {
-    const { hostKey, openSsh } = facts.inputs.connection;
-    const isKeyConfigured = hostKey !== undefined;
-    // With openSsh the expected key may come from known_hosts, which also applies to a dead node.
-    const aliveClause = isKeyConfigured || Boolean(openSsh) ? "" : ", and the node in the state is alive";
-    return {
-        ...refuse(`the host shows a different SSH host key than expected${aliveClause}`, [
-            firstLine(facts.unreachableReason ?? ""),
-        ]),
-        stage: "repairing",
-        advice:
-            "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
-            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
-            `\`triggers\`. Otherwise find out which machine responds at this address. ${nothingChangedNote(hasPartialChanges(facts)).effect}`,
-        adviceStatesEffect: true,
-        ...(isKeyConfigured
-            ? { failsWithoutWaiting: true }
-            : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, topic: "living-node" }),
-    };
 }

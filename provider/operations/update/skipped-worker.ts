@@ -1,5 +1,5 @@
 import { RefusedError } from "../../basics/errors";
-import { unreachableHostAdvice } from "../../decide/tasks/update";
+import { unreachableHostAdvice } from "../../decide/repair/refuse-repair";
 import { hasDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import { requestsMaintenance } from "../../model/rollout/maintenance";
