@@ -5,7 +5,7 @@
  */
 import { settleAll } from "../../basics/settle-all";
 import { TOKEN_ANNOTATION } from "../../decide/host/names";
-import { type Refusal, toRefusedError } from "../../decide/plans/refusal";
+import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import type { NodeObject } from "../../model/cluster";
 import { buildNodeUrn } from "../../model/program/owner";
 import { findSpared } from "../../model/program/selection";
@@ -17,10 +17,7 @@ import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { StoredNode } from "../reconcile/session";
 import { readStoredOutputs, readStoredResources } from "../reconcile/stored-outputs";
-import { logOf } from "../reconcile/target";
 import { redirectWorker } from "../update/rolling-update";
-
-const UNANNOUNCED = "is not redirected, because the preview has not announced its restart: run `pulumi up --refresh`";
 
 /** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
 export function redirectAndRetry(controller: StoredNode, refusal: Refusal): RetryRequest | undefined {
@@ -42,10 +39,16 @@ async function redirectWorkers(controller: StoredNode, workers: readonly NodeObj
         ...workers.map(async (node) => {
             const worker = run.outputs.findNode(state.clusterId ?? "", node) ?? (await readUnseen(controller, node));
             if (worker === undefined || !(await isInRun(controller, worker)) || containsCiphertext(worker)) return;
-            if (mayRedirect(run.outputs.announcedFor(worker.token))) await redirectWorker(run, worker);
-            else logOf(inputs).warn(`${node.name} ${UNANNOUNCED}`);
+            if (!mayRedirect(run.outputs.announcedFor(worker.token)))
+                throw toRefusedError(refuseUnannouncedRedirect(node), inputs.host);
+            await redirectWorker(run, worker);
         }),
     );
+}
+
+function refuseUnannouncedRedirect({ name }: NodeObject): Refusal {
+    const what = `worker ${name} must restart to use another controller, which this run has not announced`;
+    return { ...refuse(what, [], "stranded-workers"), advice: "Run `pulumi up --refresh`." };
 }
 
 /** False if the worker has not joined, or if `--target`, `--exclude` or a failure keeps the run away from it. */

@@ -155,7 +155,9 @@ async function repairAndPrepare(update: RollingUpdate): Promise<UpdateResult & {
     const isStillDue = needsMaintenance(olds, newInputs) || needsUpgrade(repaired.outs, newInputs);
     if (!isRepaired || !isStillDue) return repaired;
 
-    const turn = await prepareForRollout(newNode(run, expandControllers(newInputs), repaired.outs));
+    const turn = await prepareForRollout(newNode(run, expandControllers(newInputs), repaired.outs), {
+        followsRepair: true,
+    });
     return turn.kind === "queued" ? { ...repaired, turn } : repaired;
 }
 

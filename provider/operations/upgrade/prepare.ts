@@ -8,7 +8,9 @@
 import { PLANNING_MAINTENANCE } from "../../decide/rollout/plan-maintenance";
 import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
 import { PLANNING_UPGRADE } from "../../decide/upgrade/plan-upgrade";
-import { decideUpdate } from "../../decide/tasks/update";
+import type { Refusal } from "../../decide/plans/refusal";
+import type { Facts } from "../../decide/tasks/facts";
+import { decideUpdate, type UpdatePlan } from "../../decide/tasks/update";
 import { NO_LOCK } from "../../lock/no-lock";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../../pipelines/prepare-upgrade";
 import { publishMaintenanceIds } from "../../stages/maintenance/progress";
@@ -17,6 +19,7 @@ import type { NodeOutputs } from "../../state/outputs";
 import { gatherFacts } from "../reconcile/facts";
 import { runRounds } from "../reconcile/loop";
 import { openOtherControllers } from "../reconcile/operation";
+import { planUntilStable } from "../reconcile/plan-until-stable";
 import type { RoundOutcome } from "../reconcile/retry-policy";
 import type { Session, StoredNode } from "../reconcile/session";
 import { catchStillUnreachable } from "../update/update-attempt";
@@ -35,26 +38,36 @@ interface NothingToPrepare {
  * Checks the node, copies any new k0s binary to its host, and returns the queue in which the node must wait. The first
  * controller to be upgraded also prepares its "dependents": the nodes that Pulumi updates only after that controller.
  */
-export function prepareForRollout(node: StoredNode): Promise<QueuedTurn | NothingToPrepare> {
+export function prepareForRollout(
+    node: StoredNode,
+    { followsRepair = false } = {},
+): Promise<QueuedTurn | NothingToPrepare> {
     // The fallback if the only controller cannot start, or if a node that was unreachable is still unreachable. The
     // ordinary update then decides whether to fail or to just save the new inputs.
     const nothingToPrepare = (): NothingToPrepare => ({ kind: "nothing-to-prepare", version: undefined });
     // `runRounds` connects to the cluster and calls `checkAndStage`, with retries. "change" means not read-only.
-    return runRounds(node, "change", (session) => checkAndStage(session, node.state), nothingToPrepare).catch(
-        catchStillUnreachable(node.state, nothingToPrepare),
-    );
+    return runRounds(
+        node,
+        "change",
+        (session) => checkAndStage(session, node.state, followsRepair),
+        nothingToPrepare,
+    ).catch(catchStillUnreachable(node.state, nothingToPrepare));
 }
 
 /**
  * Plans once, without waiting for transient cluster states to pass. The upgrade or update that follows does that
- * waiting.
+ * waiting. After a repair, however, k0s may still be starting, and no update follows.
  */
 async function checkAndStage(
     session: Session,
     olds: NodeOutputs,
+    followsRepair: boolean,
 ): Promise<RoundOutcome<QueuedTurn | NothingToPrepare>> {
-    const facts = await gatherFacts(session, "upgrade");
-    const plan = decideUpdate(facts, inputChangesOf(olds, facts.inputs));
+    const gather = (): Promise<Facts> => gatherFacts(session, "upgrade");
+    const decide = (found: Facts): UpdatePlan | Refusal => decideUpdate(found, inputChangesOf(olds, found.inputs));
+    const { facts, plan } = followsRepair
+        ? await planUntilStable(session, gather, decide)
+        : await gather().then((found) => ({ facts: found, plan: decide(found) }));
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };

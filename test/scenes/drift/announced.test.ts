@@ -121,6 +121,23 @@ describeScenes("an update does only what its diff announced", __filename, [
         },
     },
     {
+        title: "one run rebuilds a wiped worker and then maintains it",
+        start: { ...START, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const maintain = (id: string) => ({ per: { w1: { maintenance: { id, reboot: "always" as const } } } });
+            const w1 = scene.sim.getHost("w1");
+            await scene.up(maintain("jan"));
+            resetK0s(w1);
+            await scene.wait(300);
+            const since = scene.sim.events.length;
+            await scene.up(maintain("feb"), { refresh: true });
+            assert.deepEqual(storedDrift(scene), []);
+            assert.ok(
+                scene.sim.events.slice(since).some(({ host, detail }) => host === "w1" && detail.includes("reboot")),
+            );
+        },
+    },
+    {
         title: "the revert of a removal that was killed after the reset announces the join, and runs it",
         start: { ...START, pools: { pool: "w1 w2" } },
         async play(scene) {
@@ -168,6 +185,23 @@ describeScenes("an update does only what its diff announced", __filename, [
             await scene.up({ cp: "c4 c2 c3" }, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: c1.address } });
             assert.match(scene.log.join("\n"), /w1: .*Effect: k0s restarts to use another controller/);
             assert.deepEqual([scene.usable.includes("w1"), storedDrift(scene)], [true, []]);
+        },
+    },
+    {
+        title: "an offline revert refuses a redirect that the outdated state hides, and its advice works",
+        start: { ...START, balancer: "none", all: { preview: "offline" } },
+        async play(scene) {
+            let starts = 0;
+            const stop = scene.on((event) => {
+                if (event.host === "w1" && serviceActionOf(event).endsWith("start")) starts++;
+                else if (starts > 0 && event.host === "w1") scene.kill();
+            });
+            await scene.tryUp({ cp: "c1=c4" });
+            stop();
+            await scene.wait(120);
+            assert.match(await scene.tryUp(), /worker w1 must restart .* not announced[^]*pulumi up --refresh/);
+            await scene.up({}, { refresh: true });
+            assert.deepEqual([scene.erased, scene.usable.includes("w1")], [["c4"], true]);
         },
     },
     {
