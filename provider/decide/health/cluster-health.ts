@@ -14,6 +14,7 @@ import { isNodeOfMember } from "../../model/membership/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 import type { Obstacle } from "../../model/checks/obstacle";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { areWithinSkew } from "../upgrade/controller-versions";
 import { assessLiveness } from "../dead-nodes/liveness";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
@@ -101,13 +102,16 @@ export function clusterProblems(cluster: ClusterFacts, exemptions: HealthExempti
     ];
 }
 
-function etcdProblems({ leaderId, alarms }: ClusterFacts): Problem[] {
+function etcdProblems({ leaderId, alarms, etcdMembers, nodes }: ClusterFacts): Problem[] {
+    // Only the rollback of an interrupted restart disarms an alarm (safety.md 39).
+    const restarted = [...etcdMembers, ...nodes.filter((node) => etcdMembers.some(({ name }) => name === node.name))]
+        .filter((object) => listUnfinishedUpdates(object).includes("restart"))
+        .map(({ name }) => name);
     return [
         ...(leaderId === undefined ? [{ what: "etcd has no leader", transient: true } as const] : []),
-        // No change to a node disarms an alarm.
         ...alarms.map((alarm) => ({
             ...persistentProblem(`etcd alarm ${alarm}`, "unhealthy-bystander"),
-            obstacle: { nodes: [], tolerated: -1 },
+            obstacle: { nodes: restarted, tolerated: restarted.length - 1 },
         })),
     ];
 }

@@ -62,7 +62,7 @@ export function refuseUnmanagedNodes({
         ...cluster.controlNodes,
     ];
     const refusal = refuseUnhealthyCluster(
-        { cluster, inputs },
+        { cluster: { ...cluster, alarms: [] }, inputs },
         { nodeNames: managed.map(({ name }) => name), memberIds: cluster.members.map(({ id }) => id) },
     );
     return refusal && { ...refusal, failsWithoutWaiting: true };

@@ -55,7 +55,10 @@ function findAccess(
 ): Pick<ManagedNode, "inputs" | "state"> | undefined {
     const { owner, host, nodeName, machineId = "" } = other;
     const { clusterId = "", caFingerprint } = olds;
-    const stored = run.outputs.findNode(clusterId, { name: nodeName, machineId });
+    // A controller without a Node has no recorded machine ID.
+    const stored =
+        run.outputs.findNode(clusterId, { name: nodeName, machineId }) ??
+        run.outputs.findMember(clusterId, other.memberId);
     if (stored !== undefined) return { inputs: inputsFromOutputs(stored), state: stored };
     const own = expandControllers(newInputs);
     const declared = findDependentInputs(run, own, owner);
