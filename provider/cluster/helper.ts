@@ -56,6 +56,8 @@ export interface HelperRequest extends CandidateRequest {
     ) => Promise<readonly ControllerAddress[]>;
     /** Called last. Its candidates are not reported if they fail, because the user has not listed them. */
     readonly readPreviousControllers?: () => Promise<PreviousControllers>;
+    /** Controllers that respond, but that have rejected the caller's writes. */
+    readonly rejectingHosts?: readonly string[];
 }
 
 /**
@@ -72,8 +74,15 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         request.expectedCluster.caFingerprint ? request.targetAsHelper : undefined,
         request.candidates,
     );
-    const tryCandidates = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
-        findHelperAmong(request, untriedCandidates(candidates, skipped), skipped, deadline);
+    const tryCandidates = (
+        all: readonly ControllerAddress[],
+        failures = skipped,
+    ): Promise<ClusterConnection | undefined> => {
+        const candidates = untriedCandidates(all, skipped).filter(
+            ({ host }) => !request.rejectingHosts?.includes(host),
+        );
+        return findHelperAmong(request, candidates, failures, deadline);
+    };
     const connection =
         // 1. The listed candidates.
         (await tryCandidates(request.candidates)) ??
@@ -89,7 +98,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
     // 6. The controllers in the stack's state.
     const { candidates = [], stack } = (await request.readPreviousControllers?.()) ?? {};
-    const previous = await findHelperAmong(request, untriedCandidates(candidates, skipped), [], deadline);
+    const previous = await tryCandidates(candidates, []);
     if (previous !== undefined) return previous;
     throw searchFailedError(request, { ...search, stack });
 }

@@ -9,7 +9,7 @@ import type { RestorePoint, WriteFailure, WriteWatch } from "../../model/setting
 import { settingsOf } from "../host/applied-inputs";
 
 /** Milliseconds. A starting API server rejects requests until it has loaded its roles and admission plugins. */
-const REJECTION_LIMIT = 20_000;
+export const REJECTION_LIMIT = 20_000;
 const START_LIMIT = 45_000;
 const START_TIME_PER_GIB = 30_000;
 

@@ -5,6 +5,7 @@
  * 2. c3 takes the lock and joins etcd. Meanwhile, c2 waits for its Node.
  * 3. c2 takes the lock again and completes its join.
  */
+import { CommandError } from "../../basics/errors";
 import { NO_LOCK } from "../../lock/no-lock";
 import { waitForNode } from "../../stages/node/wait-for-node";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
@@ -31,7 +32,11 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     };
     const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {
         // A controller that fails after becoming a voter blocks further controller joins in this run.
-        if (lockState.voterOperation !== undefined)
+        const rejectsWrites =
+            error instanceof CommandError &&
+            error.topic === "k0s-settings" &&
+            operation.progress.memberId !== undefined;
+        if (lockState.voterOperation !== undefined || rejectsWrites)
             run.failures.add(inputs, operation.clusterFacts.helperController.clusterId, {
                 blocks: "joins",
                 name: operation.nodeName,

@@ -33,7 +33,12 @@ import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
 import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
-import { avoidDepartingHelper, avoidNewerHelper } from "./unsuitable-helper";
+import {
+    avoidDepartingHelper,
+    avoidNewerHelper,
+    avoidRejectingHelper,
+    avoidUnfinishedHelper,
+} from "./unsuitable-helper";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
@@ -87,7 +92,7 @@ async function runRoundAndCloseSession<T>(
     try {
         return await round(session);
     } catch (error) {
-        return toRetryOrThrow(error, node.progress, session.isHelperRemoved());
+        return avoidRejectingHelper(session, error) ?? toRetryOrThrow(error, node.progress, session.isHelperRemoved());
     } finally {
         // Concurrent operations read these two fields, which are valid for one round only.
         node.helper = undefined;
@@ -225,7 +230,7 @@ function requestOtherHelper<P extends Plan, T>(
 ): RetryRequest | undefined {
     if (!mayJoin(task)) return undefined;
     const newerHelperRetry = task.acceptsNewerHelper === true ? undefined : avoidNewerHelper(session, facts);
-    return newerHelperRetry ?? avoidDepartingHelper(session, facts);
+    return newerHelperRetry ?? avoidUnfinishedHelper(session, facts) ?? avoidDepartingHelper(session, facts);
 }
 
 /** True if a delete must do nothing, because a resource that this run created has taken the node over. */

@@ -51,6 +51,10 @@ const RETRY_POLICIES = {
     "helper-newer": { maxRetries: UNLIMITED },
     /** This run removes the helper, which the worker would keep as its API server. Also skipped at most once. */
     "helper-departs": { maxRetries: UNLIMITED },
+    /** The helper's own join has failed in an earlier run. Also skipped at most once. */
+    "helper-unfinished": { maxRetries: UNLIMITED },
+    /** The helper's API server has rejected a write. Also skipped at most once. */
+    "helper-rejects": { maxRetries: UNLIMITED, message: helperRetryMessage },
     /** The controller's delete has pointed the workers that used it at another controller. */
     "workers-redirected": { maxRetries: ONCE },
     /**

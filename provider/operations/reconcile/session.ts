@@ -11,7 +11,7 @@ import type { HostView } from "../../adapters/host";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { InputError } from "../../basics/errors";
+import { InputError, type MkeError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import { bestEffort } from "../../basics/best-effort";
 import { withProgressLog } from "../../basics/progress";
@@ -58,6 +58,8 @@ export interface ManagedNode extends TrackedNode {
     readonly isNew?: true;
     /** Addresses of the controllers to try last as the helper, for example because their k0s is too new for a join. */
     readonly avoidedHelpers: string[];
+    /** The helpers whose API servers have rejected this operation's writes, and the first such error. */
+    rejections?: { readonly hosts: readonly string[]; readonly error: MkeError };
     /** Addresses of the controllers that this run removes. A worker tries them after the controllers that stay. */
     departingHelpers?: readonly string[];
     /**
@@ -165,6 +167,7 @@ export async function openSession(
         candidates,
         target: inputs.host,
         targetAliases: ownAddresses,
+        rejectingHosts: node.rejections?.hosts ?? [],
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         readUnfinishedRecords,
         readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
@@ -187,7 +190,7 @@ export async function openSession(
         (deadline) => connectCluster(request, deadline),
     ).catch((error: unknown) => {
         releaseTarget();
-        throw error;
+        throw node.rejections?.error ?? error;
     });
     return {
         node,

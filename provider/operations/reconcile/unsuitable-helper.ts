@@ -1,4 +1,5 @@
 /** The helper is chosen before any fact is known. The facts can show that a join or an update needs another one. */
+import { ApiError } from "../../basics/errors";
 import { needsOlderHelper } from "../../decide/upgrade/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../decide/upgrade/controller-versions";
 import { departingControllers } from "../../decide/removal/departing-nodes";
@@ -9,6 +10,8 @@ import { waitForOtherOperations } from "../../run/in-flight";
 import type { RetryRequest } from "./retry-policy";
 import type { Session } from "./session";
 
+const FORBIDDEN = 403;
+
 /** Requests a retry if the helper's k0s is too new for a join, or was upgraded after the session opened. */
 export function avoidNewerHelper({ node }: Session, { cluster }: Facts): RetryRequest | undefined {
     const { inputs, avoidedHelpers } = node;
@@ -16,6 +19,26 @@ export function avoidNewerHelper({ node }: Session, { cluster }: Facts): RetryRe
     if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return undefined;
     avoidedHelpers.push(cluster.helperController.address);
     return { retryReason: "helper-newer" };
+}
+
+/** A joining controller inherits its helper's settings. Those of a failed join may be the cause, and about to change. */
+export function avoidUnfinishedHelper({ node, run }: Session, { cluster }: Facts): RetryRequest | undefined {
+    const { address, clusterId } = cluster.helperController;
+    const stored = run.outputs.controllers.listInCluster(clusterId).find(({ outs }) => outs.host === address);
+    if (stored?.outs.status !== "joining" || node.inputs.role === "worker" || node.avoidedHelpers.includes(address))
+        return undefined;
+    node.avoidedHelpers.push(address);
+    return { retryReason: "helper-unfinished" };
+}
+
+/** One controller's settings can make its API server reject writes that the others accept, as after a failed join. */
+export function avoidRejectingHelper({ node, cluster }: Session, error: unknown): RetryRequest | undefined {
+    const { address } = cluster.helperController;
+    const { hosts = [], error: firstError } = node.rejections ?? {};
+    const isRejection = error instanceof ApiError && error.code === FORBIDDEN && error.details.host === address;
+    if (!isRejection || node.progress.hasStartedChanges || hosts.includes(address)) return undefined;
+    node.rejections = { hosts: [...hosts, address], error: firstError ?? error };
+    return { retryReason: "helper-rejects", error };
 }
 
 /**

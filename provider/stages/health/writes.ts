@@ -10,7 +10,7 @@ import { KubeError } from "../../adapters/kube/errors";
 import { Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
-import { isHarmlessStop, isWriteOutage } from "../../decide/settings/write-outage";
+import { isHarmlessStop, isWriteOutage, REJECTION_LIMIT } from "../../decide/settings/write-outage";
 import type { RestorePoint, WriteFailure, WriteWatch } from "../../model/settings/restore-point";
 import type { HostContext, HostOperation } from "../operation";
 import { stage } from "../stage";
@@ -116,17 +116,29 @@ export async function findOutage(
     return outcome instanceof CommandError ? outcome : undefined;
 }
 
-/** Why a joining controller rejects writes. Only its own settings can make it differ from the helper controller. */
-export async function findJoinerRejection(joiner: HostOperation): Promise<string | undefined> {
-    const { inputs, cluster } = joiner;
-    const settings = [inputs.k0sConfig ?? {}, inputs.installFlags, inputs.environment];
-    const failure = settings.some((values) => Object.keys(values).length > 0) ? await tryWrite(joiner) : undefined;
-    if (!failure?.kind.endsWith("rejects")) return undefined;
-    // An admission policy of the cluster may reject the test through any controller.
-    const isGeneral = await cluster.kube.testWrite().then(() => false, isRejection);
-    return isGeneral
-        ? undefined
-        : `its settings make it reject writes: ${redactComponentMessage(failure.reason, inputs)}`;
+/** Only settings of its own can make a joining controller reject writes that the helper controller accepts. */
+export async function requireJoinerWrites(joiner: HostOperation): Promise<void> {
+    const { inputs, cluster, target } = joiner;
+    if (
+        [inputs.k0sConfig ?? {}, inputs.installFlags, inputs.environment].every(
+            (values) => Object.keys(values).length === 0,
+        )
+    )
+        return;
+    for (const limit = Deadline.after(REJECTION_LIMIT); ; await sleep(INTERVAL)) {
+        const failure = await tryWrite(joiner);
+        // An admission policy of the cluster may reject the test through any controller.
+        if (!failure?.kind.endsWith("rejects") || (await cluster.kube.testWrite().then(() => false, isRejection)))
+            return;
+        if (limit.expired)
+            throw new CommandError({
+                stage: STAGE,
+                host: target.address,
+                what: `its settings make it reject writes: ${redactComponentMessage(failure.reason, inputs)}`,
+                advice: "Correct its `k0sConfig`, `installFlags` or `environment`, and run `pulumi up`.",
+                topic: "k0s-settings",
+            });
+    }
 }
 
 function isRejection(error: unknown): boolean {

@@ -3,7 +3,7 @@ import { connectKube } from "../../adapters/kube/client";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
-import { findJoinerRejection } from "../health/writes";
+import { requireJoinerWrites } from "../health/writes";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 
@@ -86,19 +86,19 @@ export const waitForApi = stage(
                 topic: "second-cluster",
             });
         }
+        await requireJoinerWrites(operation);
     },
 );
 
 /**
  * Reads the API server's address on every attempt, because k0s may have just started with a different configuration.
  */
-async function readClusterId(operation: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
-    const kube = await connectKube(operation.target, operation.inputs.dataDir, deadline);
+async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
+    const kube = await connectKube(target, inputs.dataDir, deadline);
     try {
-        const pendingReason = (await kube.isReady("/readyz"))
-            ? await findJoinerRejection(operation)
-            : "/readyz is not ok";
-        return pendingReason === undefined ? { done: await kube.clusterId() } : { pendingReason };
+        return (await kube.isReady("/readyz"))
+            ? { done: await kube.clusterId() }
+            : { pendingReason: "/readyz is not ok" };
     } finally {
         kube.close();
     }

@@ -326,6 +326,35 @@ describeScenes("a change after which a controller rejects writes", __filename, [
             assert.deepEqual([scene.erased, holdersOf(scene, setting)], [["c3"], []]);
         },
     })),
+    ...[ONE, THREE].flatMap((start) =>
+        ["corrected", ...(start === THREE ? ["reverted"] : [])].map((program) => ({
+            title: `the ${program} program ends a replacement of ${start.cp} by controllers that reject writes`,
+            start: { ...start, role: "controller" as const },
+            async play(scene: Scene) {
+                const cp = start === ONE ? "c1=c4" : "c1=c4 c2=c5 c3=c6";
+                const { length } = scene.sim.members();
+                const error = await scene.tryUp({ cp, ...EDITS["enable-admission-plugins"] });
+                assert.match(error, /reject writes[^]*Correct its `k0sConfig`/);
+                assert.deepEqual([scene.sim.members().length, scene.erased], [length + 1, []]);
+                const next = program === "corrected" ? { cp } : {};
+                assert.equal(await scene.preview(next), "");
+                await scene.up(next);
+                assert.deepEqual([scene.sim.members().length, holdersOf(scene, "AlwaysDeny")], [length, []]);
+            },
+        })),
+    ),
+    {
+        title: "one run ends a killed run's outage and replaces the controller that was restarting",
+        start: { ...THREE, role: "controller" },
+        async play(scene) {
+            await killInOutage(scene, EDITS[QUOTA], 3);
+            const program = { cp: "c1=c4 c2=c5 c3" };
+            assert.equal(await scene.preview(program), "");
+            await scene.up(program);
+            assert.deepEqual([scene.erased.toSorted(), storedDrift(scene)], [["c1", "c2"], []]);
+            assertRestored(scene, QUOTA);
+        },
+    },
     {
         title: "after a kill, the same program does not try the setting on a controller with other flags",
         start: THREE,
