@@ -218,9 +218,11 @@ describe("MKE on a real kube-apiserver", function () {
             assert.equal((await kube.mke.releases())[0]?.ready, true);
 
             await create(PLANS, "autopilot.k0sproject.io/v1beta2", "Plan", { metadata: { name: "autopilot" } });
-            assert.deepEqual(await kube.mke.plans(), [{ name: "autopilot", state: "" }]);
+            const [{ advancedAt = 0, ...plan } = {}] = await kube.mke.plans();
+            assert.deepEqual(plan, { name: "autopilot", state: "" });
+            assert.ok(advancedAt > 0 && advancedAt <= Date.now(), "its creation counts as progress");
             await server.request("PATCH", `${PLANS}/autopilot/status`, { status: { state: "Completed" } });
-            assert.deepEqual(await kube.mke.plans(), [{ name: "autopilot", state: "Completed" }]);
+            assert.deepEqual(await kube.mke.plans(), [{ name: "autopilot", state: "Completed", advancedAt }]);
         });
 
         it("lists the Nodes that a Plan of the system-upgrade-controller is upgrading", async () => {

@@ -96,7 +96,7 @@ describeScenes("drift of the control plane", __filename, [
         },
     },
     {
-        title: "controllers on different versions get a warning that says what is blocked",
+        title: "controllers on different versions get a warning that says how to finish the upgrade",
         start: THREE,
         async play(scene) {
             const c2 = scene.sim.getHost("c2");
@@ -105,7 +105,10 @@ describeScenes("drift of the control plane", __filename, [
             c2.startService();
             await scene.wait(90);
             assert.equal(await refreshedDrift(scene), "");
-            assert.match(scene.warnings, /run k0s \S+ and v1\.36\.4\S+, although no upgrade.*every join, removal/);
+            assert.match(
+                scene.warnings,
+                /run k0s \S+ and v1\.36\.4\S+, although no upgrade.*set `k0s.version` to v1\.36\.4/,
+            );
         },
     },
 ]);

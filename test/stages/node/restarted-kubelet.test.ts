@@ -47,7 +47,7 @@ describe("the evidence that a started kubelet works", () => {
     function worker(change: Partial<typeof USUAL> = {}, options: OperationFixtureOptions = {}) {
         const { listeners, forwards, hasBalancer, canProbe, mirror, staysReady } = { ...USUAL, ...change };
         const [sockets, probes] = [[...listeners], [] as SystemPod[]];
-        const renewedAt = () => (callsStartingWith(calls, "w1 probe").length === 0 ? NOW : NOW + 1000);
+        const renewedAt = () => (callsStartingWith(calls, "w1 k0sStatus").length === 0 ? NOW : NOW + 1000);
         const next = <T>(values: T[]) => (values.length > 1 ? values.shift() : values[0]) as T;
         const { lease } = buildOperation().operation.heldLock;
         const { operation, files, calls } = buildOperation({

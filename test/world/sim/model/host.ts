@@ -58,7 +58,7 @@ export class SimHost {
     lastPid = 699;
     /** The number of reboots, from which the boot ID is derived. */
     bootCount = 0;
-    private replacementCount = 0;
+    private bootIds: string[] = [];
     /** The downtime during a reboot. */
     bootSeconds = 45;
     /** The command lines of all SSH commands, as a process list would show them. */
@@ -214,7 +214,7 @@ export class SimHost {
             this.world.disconnect(this);
             this.files = new FileSystem((pid) => this.executableOf(pid));
             this.units = new ServiceManager(this);
-            this.replacementCount += 1;
+            this.bootIds = [];
             this.machineId = this.world.random.hex(32);
             this.hostKey = newSshKey();
             this.kubeletName = undefined;
@@ -225,9 +225,9 @@ export class SimHost {
         });
     }
 
-    /** Changes with each boot, and with the machine. */
+    /** Keeps its value if only the machine ID changes. The recorded states have this format. */
     get bootId(): string {
-        return `${this.name}-${this.replacementCount}-${this.bootCount}`;
+        return (this.bootIds[this.bootCount] ??= `${this.machineId}-${this.bootCount}`);
     }
 
     recordEvent(description: string): void {
