@@ -146,3 +146,8 @@ export function hostOfUrl(url: string): string | undefined {
     const urlWithoutZone = url.replace(/%[^\]]*(?=\])/, "");
     return URL.canParse(urlWithoutZone) ? new URL(urlWithoutZone).hostname.replace(/^\[|\]$/g, "") : undefined;
 }
+
+/** A loopback server is the node-local load balancer. */
+export function isLoopback(server: string): boolean {
+    return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
+}

@@ -4,8 +4,7 @@
  */
 import { isIP } from "node:net";
 import { rowLog } from "../basics/diagnostics";
-import { isLoopback } from "../decide/api-access/stranded-workers";
-import { haveCommonAddress, serverOfUrl } from "../model/addresses";
+import { haveCommonAddress, isLoopback, serverOfUrl } from "../model/addresses";
 import { asString, type RawObject } from "../model/raw-object";
 import { readField } from "../model/settings/config-fields";
 import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";

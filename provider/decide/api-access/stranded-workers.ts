@@ -8,7 +8,13 @@ import { isIP } from "node:net";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
-import { controllerAddresses, normalizeAddress, haveCommonAddress, serverOfUrl } from "../../model/addresses";
+import {
+    controllerAddresses,
+    normalizeAddress,
+    haveCommonAddress,
+    isLoopback,
+    serverOfUrl,
+} from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { API_SERVER_ANNOTATION } from "../host/names";
 import { isWorker, nodesThatCount } from "../health/other-nodes";
@@ -179,9 +185,4 @@ export function apiServerNamesToResolve(urls: readonly (string | undefined)[]): 
     const servers = urls.flatMap((url) => serverOfUrl(url) ?? []);
     const namedServers = servers.filter(({ host }) => isIP(host) === 0 && !isLoopback(host));
     return new Map(namedServers.map(({ host, port }) => [host, port]));
-}
-
-/** A loopback server is the node-local load balancer. */
-export function isLoopback(server: string): boolean {
-    return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
 }

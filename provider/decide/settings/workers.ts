@@ -2,12 +2,12 @@
  * A kubelet loads some of the controllers' settings only when k0s starts (safety.md 39). So a controller that applies
  * such a setting lists it in an annotation of each Node, which stays until pulumi-mke has restarted that node.
  */
-import { type HostPort, controllerAddresses, haveCommonAddress, isSameServer } from "../../model/addresses";
+import { type HostPort, controllerAddresses, haveCommonAddress, isLoopback, isSameServer } from "../../model/addresses";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { workerProfileOf } from "../host/worker-config";
-import { type ApiAccess, isLoopback } from "../api-access/stranded-workers";
+import type { ApiAccess } from "../api-access/stranded-workers";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "../../model/settings/table";
 import { optionsOf } from "../../model/options/defaults";
 

@@ -119,17 +119,14 @@ export async function findOutage(
 /** Only settings of its own can make a joining controller reject writes that the helper controller accepts. */
 export async function requireJoinerWrites(joiner: HostOperation): Promise<void> {
     const { inputs, cluster, target } = joiner;
-    if (
-        [inputs.k0sConfig ?? {}, inputs.installFlags, inputs.environment].every(
-            (values) => Object.keys(values).length === 0,
-        )
-    )
-        return;
-    for (const limit = Deadline.after(REJECTION_LIMIT); ; await sleep(INTERVAL)) {
+    const settings = [inputs.k0sConfig ?? {}, inputs.installFlags, inputs.environment];
+    if (settings.every((values) => Object.keys(values).length === 0)) return;
+    const limit = Deadline.after(REJECTION_LIMIT);
+    for (;;) {
         const failure = await tryWrite(joiner);
+        if (!failure?.kind.endsWith("rejects")) return;
         // An admission policy of the cluster may reject the test through any controller.
-        if (!failure?.kind.endsWith("rejects") || (await cluster.kube.testWrite().then(() => false, isRejection)))
-            return;
+        if (await cluster.kube.testWrite().then(() => false, isRejection)) return;
         if (limit.expired)
             throw new CommandError({
                 stage: STAGE,
@@ -138,6 +135,7 @@ export async function requireJoinerWrites(joiner: HostOperation): Promise<void> 
                 advice: "Correct its `k0sConfig`, `installFlags` or `environment`, and run `pulumi up`.",
                 topic: "k0s-settings",
             });
+        await sleep(INTERVAL);
     }
 }
 
