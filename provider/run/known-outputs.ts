@@ -1,6 +1,5 @@
 import type { NodeObject } from "../model/cluster";
 import type { ObservedOutputs } from "../model/outputs";
-import type { FinishedChange } from "../model/settings/restore-point";
 import type { NodeOutputs } from "../state/outputs";
 import { ControllerStates } from "./controller-states";
 import type { Announced, Impact } from "../model/rollout/impact";
@@ -20,7 +19,6 @@ export class KnownOutputs {
     readonly announced = new Map<string | undefined, Impact>();
     /** The tokens of the workers that may restart because their controller leaves. */
     readonly announcedRedirects = new Set<string | undefined>();
-    private readonly changesByCluster = new Map<string, FinishedChange[]>();
     private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */
@@ -28,13 +26,6 @@ export class KnownOutputs {
         const key = keyOf(outs.clusterId, { name: outs.nodeName, machineId: outs.machineId ?? "" });
         const known = this.byNode.get(key) ?? { outs, wasStored: false };
         this.byNode.set(key, isResult ? { ...known, outs } : { ...known, wasStored: true });
-    }
-
-    /** The changes of settings that this run has made on the cluster's controllers. Callers append to the list. */
-    changesIn(clusterId: string): FinishedChange[] {
-        const changes = this.changesByCluster.get(clusterId) ?? [];
-        this.changesByCluster.set(clusterId, changes);
-        return changes;
     }
 
     announcedFor(token: string | undefined): Announced {

@@ -3,6 +3,7 @@ import type { DrainMemory } from "../model/drains/drain-memory";
 import type { RemovalContext } from "../model/program/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
+import type { FinishedChange } from "../model/settings/restore-point";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
@@ -44,6 +45,8 @@ class ClusterMemory {
     };
     readonly withdrawals: WithdrawalReceipts = new Map();
     readonly backups: RunBackups = {};
+    /** The changes of settings that this run has made on controllers. */
+    readonly settingChanges: FinishedChange[] = [];
     /** This process has removed the cluster's last controller. */
     isDestroyed = false;
 }

@@ -40,7 +40,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
                 // Pulumi reveals a controller only after the ones that it depends on.
                 return progress === "declared" && component === operation.component;
             }),
-        changes: outputs.changesIn(clusterId),
+        changes: run.clusterOf(clusterId).settingChanges,
         async openWorkers(count) {
             const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
             const candidates = validDependentInputs(workers.slice(0, count * ATTEMPTS_PER_WORKER), inputs);
