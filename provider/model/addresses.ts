@@ -151,3 +151,7 @@ export function hostOfUrl(url: string): string | undefined {
 export function isLoopback(server: string): boolean {
     return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
 }
+
+export function peerAddressesOf(members: readonly Pick<Member, "peerHosts">[]): string[] {
+    return members.flatMap(({ peerHosts }) => peerHosts);
+}

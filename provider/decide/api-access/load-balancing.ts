@@ -1,4 +1,4 @@
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { parseVersion } from "../../model/versions/k0s-version";
 import type { ControlPlaneAccess, ControlPlaneRoute } from "../../model/checks/network";
@@ -41,7 +41,7 @@ function isLoadBalanced(
 ): boolean {
     const controllerAddresses = [
         helperController.address,
-        ...members.flatMap(({ peerHosts }) => peerHosts),
+        ...peerAddressesOf(members),
         ...controlNodes.flatMap(({ addresses }) => addresses),
     ];
     return nodeLocal || !haveCommonAddress([host], controllerAddresses);

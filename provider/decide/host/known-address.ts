@@ -1,4 +1,4 @@
-import { haveCommonAddress, intersectAddresses } from "../../model/addresses";
+import { haveCommonAddress, intersectAddresses, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -7,10 +7,6 @@ import type { KnownNode } from "../../model/outputs";
 import { isOtherMachine } from "../identity/identity";
 import { findEtcdPeerAddress } from "../etcd/host-member";
 import { selectPeerAddress } from "./names";
-
-export function peerAddressesOf({ members }: Pick<ClusterFacts, "members">): string[] {
-    return members.flatMap(({ peerHosts }) => peerHosts);
-}
 
 /**
  * Selects the address by which the cluster knows a node: a controller's etcd peer address, or a worker's kubelet
@@ -39,7 +35,7 @@ export function addressOfExistingNode(
     if (state.peerAddress !== undefined && isOtherMachine(host, state)) return { ok: true, address: state.peerAddress };
     const storedAddresses = state.peerAddress === undefined ? [] : [state.peerAddress];
     const nodeAddresses = findNodeByName(cluster.nodes, state.nodeName)?.addresses ?? [];
-    const peerAddresses = [...storedAddresses, ...peerAddressesOf(cluster)];
+    const peerAddresses = [...storedAddresses, ...peerAddressesOf(cluster.members)];
     const knownAddresses = [...peerAddresses, ...nodeAddresses];
     // For a worker, trust the Node's addresses over the stored address. The stored address may have been guessed before
     // the kubelet registered the Node.

@@ -7,7 +7,7 @@
  * EtcdMember objects. This file reads those annotations back.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { matchesAnyOf } from "../../model/addresses";
+import { matchesAnyOf, peerAddressesOf } from "../../model/addresses";
 import { type RawObject, parseJsonObject } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
@@ -63,7 +63,7 @@ export function recordedControllers(
 
 /** Lists the Nodes that have an owner and belong to no etcd member. */
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
-    const hasPeerAddress = matchesAnyOf(members.flatMap(({ peerHosts }) => peerHosts));
+    const hasPeerAddress = matchesAnyOf(peerAddressesOf(members));
     return nodes
         .filter((node) => !hasPeerAddress(node.addresses) || !members.some((member) => isNodeOfMember(node, member)))
         .map(toRecordedWorker)

@@ -4,7 +4,7 @@
  * For example, the program drops worker w1 and adds w2, but Pulumi skips w2 because its machine could not be created.
  * Removing w1 would then shrink the cluster by accident, so the removal first checks for unjoined nodes (safety.md 31).
  */
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { DeclaredNode, FailedOperation, ClusterLinks } from "../../model/program/manifest";
@@ -41,7 +41,7 @@ export function createClusterFilter({
     const addresses = [
         ...controllers,
         ...existingControllers.map(({ host }) => host),
-        ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
+        ...peerAddressesOf(cluster.members),
     ];
     const linksToThisCluster = (links: ClusterLinks): boolean =>
         haveCommonAddress(links, addresses) ||

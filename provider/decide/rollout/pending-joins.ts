@@ -1,5 +1,5 @@
 import { shortList } from "../../basics/text";
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import { parseOwner } from "../../model/program/owner";
 import type { DeclaredNode } from "../../model/program/manifest";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
@@ -26,10 +26,7 @@ export function findPendingJoinBlocker(facts: Facts, { blockingDeadNodes = [] }:
     const joinedControllers = recordedControllers(cluster, []).filter(
         (node) => findNodeAndMember(node, cluster).member !== undefined,
     );
-    const joinedAddresses = [
-        ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
-        ...joinedControllers.map(({ host }) => host),
-    ];
+    const joinedAddresses = [...peerAddressesOf(cluster.members), ...joinedControllers.map(({ host }) => host)];
     // If the address is not known yet, compare `owner`, the ID of the node's Pulumi resource.
     const hasJoined = ({ owner, host }: DeclaredNode): boolean =>
         host === undefined

@@ -3,6 +3,7 @@
  * k0s service, and it applies changes to the program, such as a new k0s version. The functions here change nothing.
  * They turn `Facts` (the observed host, cluster and Pulumi run) into a plan, or into a `Refusal` that fails the update.
  */
+import { peerAddressesOf } from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { optionsOf } from "../../model/options/defaults";
 import type { Drift } from "../../model/drift";
@@ -11,7 +12,6 @@ import { nodeKindOf } from "../../model/inputs";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import { withRestoredValues } from "../declared/restore";
 import { decideValueDrift } from "../declared/values";
-import { peerAddressesOf } from "../host/known-address";
 import { nodeNameOf } from "../host/names";
 import { findPendingJoinBlocker } from "../rollout/pending-joins";
 import type { RemovePlan } from "../plans/plan";
@@ -272,7 +272,7 @@ export function decideRebuild(facts: Facts): RemovalDecision {
     return decideWithGuards(facts, ({ host, inputs, state }) => {
         if (host === undefined) return refuseUnreachableHost(facts);
         // A new machine may have another name and another address than the old one.
-        const peerAddress = addressOfNode({ host, inputs }, peerAddressesOf(facts.cluster));
+        const peerAddress = addressOfNode({ host, inputs }, peerAddressesOf(facts.cluster.members));
         const newIdentity = { nodeName: nodeNameOf(host, inputs), peerAddress };
         const situation = { ...toMatrixSituation(facts), host };
         const rejoinsAs = isOtherMachine(host, state) ? newIdentity : facts;

@@ -1,6 +1,6 @@
 import { openHost } from "../../adapters/ssh/pool";
 import { bestEffort } from "../../basics/best-effort";
-import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import type { Session } from "../reconcile/session";
 import { probeBriefly } from "../reconcile/target";
@@ -23,7 +23,7 @@ export async function warnIfOverMaxControllers(
     if (inputs.role === "worker") return;
     const { maxControllers } = inputs.cluster;
     const members = cluster.members.filter(({ id }) => id !== memberToRollBack?.id);
-    const peerAddresses = members.flatMap(({ peerHosts }) => peerHosts);
+    const peerAddresses = peerAddressesOf(members);
     const otherNewHosts = hostsJoiningBeforeRemovals(session).filter(
         (host) => !haveCommonAddress([host], [inputs.host, ...peerAddresses]),
     );

@@ -5,7 +5,7 @@ import { Queue } from "../../basics/queue";
 import { withHostPaths } from "../../decide/host/layout";
 import { isUnclaimed, allowsEarlyCopy, shouldCopyBinaryEarly } from "../../decide/join/early-copy";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import { imageBundlesOf } from "../../model/machine/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import { resourceKeyOf } from "../../run/program";
@@ -111,10 +111,7 @@ export class Prefetch {
         if (this.dependentCopies !== undefined) return 0;
         const { inputs: nodeInputs, run } = this.node;
         const { members = [], nodes = [] } = access.clusterFacts ?? {};
-        const clusterAddresses = [
-            ...members.flatMap(({ peerHosts }) => peerHosts),
-            ...nodes.flatMap(({ addresses }) => addresses),
-        ];
+        const clusterAddresses = [...peerAddressesOf(members), ...nodes.flatMap(({ addresses }) => addresses)];
         // Several controllers can have the same dependents. `claim` returns them only to the first controller to ask.
         const dependents = validDependentInputs(run.dependents.claim(nodeInputs.owner, "join"), nodeInputs);
         const newDependents = dependents.filter(({ host }) => !haveCommonAddress([host], clusterAddresses));

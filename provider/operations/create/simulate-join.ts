@@ -7,10 +7,10 @@
  *
  * The `dryRun*` functions run the checks. The other functions only build their arguments.
  */
+import { peerAddressesOf } from "../../model/addresses";
 import type { Host } from "../../adapters/host";
 import { withHiddenFiles } from "../../adapters/host/hide-files";
 import { CONFIG_PATH, TOKEN_PATH } from "../../adapters/k0s/paths";
-import { peerAddressesOf } from "../../decide/host/known-address";
 import { nodeNameOf } from "../../decide/host/names";
 import type { Findings } from "../../decide/preview/findings";
 import { withoutFutureMembers } from "../../decide/preview/live-preview";
@@ -77,7 +77,7 @@ export function predictRebuildJoin(round: ReconcileRound<RebuildRemoval>, hostFa
             // If a new machine has taken over the SSH address, the old Node name and peer address may not apply.
             ...(isOtherMachine(hostFacts, facts.state) && {
                 nodeName: nodeNameOf(hostFacts, facts.inputs),
-                peerAddress: addressOfNode(node, peerAddressesOf(facts.cluster)),
+                peerAddress: addressOfNode(node, peerAddressesOf(facts.cluster.members)),
             }),
         },
     );

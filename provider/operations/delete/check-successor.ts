@@ -15,7 +15,6 @@ import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { readCluster } from "../../cluster/cluster-view";
 import { recognizeMachine } from "../../decide/identity/new-machine-id";
-import { peerAddressesOf } from "../../decide/host/known-address";
 import { nodeNameOf, selectPeerAddress } from "../../decide/host/names";
 import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { withoutNodes } from "../../decide/dead-nodes/predecessors";
@@ -26,7 +25,7 @@ import { isMachineOfNode, isOtherMachine } from "../../decide/identity/identity"
 import { type AddPlanWithHost, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import type { Facts } from "../../decide/tasks/facts";
 import { NO_LOCK } from "../../lock/no-lock";
-import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { optionsOf } from "../../model/options/defaults";
 import type { HostFacts } from "../../model/host";
@@ -241,7 +240,7 @@ async function planSuccessor(
     // `host` is the predicted state at the time of the join, whereas `actualHost` is the state now.
     const { host, inputs } = willBeReset ? successorOnResetHost(beforeReset, predecessor) : beforeReset;
     const session = { ...baseSession, inputs };
-    const address = selectPeerAddress(host, inputs, peerAddressesOf(cluster), [old.peerAddress ?? old.host]);
+    const address = selectPeerAddress(host, inputs, peerAddressesOf(cluster.members), [old.peerAddress ?? old.host]);
     if (!address.ok) return { ...refuse(address.reason, []), advice: "Correct `privateAddress`." };
     const facts = buildFacts(session, {
         host,

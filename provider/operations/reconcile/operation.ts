@@ -19,7 +19,7 @@ import { DEFAULT_POOL } from "../../model/options/defaults";
 import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/rollout/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
@@ -176,7 +176,7 @@ export function openOtherControllers(
     { inputs, cluster, clusterFacts }: HostOperation,
     { unresponsiveHosts }: Run,
 ): HostView[] {
-    const memberAddresses = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const memberAddresses = peerAddressesOf(clusterFacts.members);
     const isGone = (host: string): boolean =>
         unresponsiveHosts.has(host) && !haveCommonAddress([host], memberAddresses);
     const otherControllers = inputs.cluster.controllers.filter(

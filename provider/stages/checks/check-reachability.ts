@@ -9,7 +9,7 @@
 import type { HostView } from "../../adapters/host";
 import { findJoiningMembers } from "../../decide/join/joining-members";
 import { readUnfinishedRecords } from "../../lock/read-locks";
-import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress, peerAddressesOf } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
@@ -98,7 +98,7 @@ async function findPathsAwaitingHook(operation: HostOperation, paths: readonly N
  * of the load balancer, and the block remains if that Pulumi run was killed.
  */
 function adviceForClosedPaths({ inputs, clusterFacts }: HostOperation, closedPaths: readonly NetworkPath[]): string {
-    const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const peers = peerAddressesOf(clusterFacts.members);
     const hosts = closedPaths
         .filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to))
         .map(({ to }) => to);
@@ -137,7 +137,7 @@ async function filterReachableMembers(
     controllers: readonly HostView[],
     deadline: Deadline,
 ): Promise<HostView[]> {
-    const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const peers = peerAddressesOf(clusterFacts.members);
     const k0sPaths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const probes = controllers.map(async (host): Promise<HostView[]> => {
         // The helper is already known to be a reachable member.

@@ -32,7 +32,7 @@ import { networkRangesOf, type SettingSources } from "../../model/settings/value
 import { departingControllers } from "../../decide/removal/departing-nodes";
 import { respondingMembers } from "../../decide/api-access/external-address";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { type AddressSample, haveCommonAddress, findMemberByAddress } from "../../model/addresses";
+import { type AddressSample, haveCommonAddress, findMemberByAddress, peerAddressesOf } from "../../model/addresses";
 import { usesDynamicConfig } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
@@ -89,11 +89,7 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
 }
 
 function listNodeAddresses({ peerAddress, clusterFacts: { nodes, members } }: HostOperation): string[] {
-    return [
-        peerAddress,
-        ...nodes.flatMap(({ addresses }) => addresses),
-        ...members.flatMap(({ peerHosts }) => peerHosts),
-    ];
+    return [peerAddress, ...nodes.flatMap(({ addresses }) => addresses), ...peerAddressesOf(members)];
 }
 
 function changesAddress(changes: readonly SettingChange[]): boolean {

@@ -1,3 +1,4 @@
+import { peerAddressesOf } from "../../model/addresses";
 import { notesForJoiner } from "../../adapters/k0s/config";
 import { findEtcdDirectories } from "../../adapters/k0s/host-specific-config";
 import { objectOrEmpty, asString, objectAt } from "../../model/raw-object";
@@ -72,7 +73,7 @@ export function logConfigurationNotes(operation: HostOperation): void {
     const networks = {
         addresses: hostFacts.addresses,
         chosenAddress: peerAddress,
-        peers: clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
+        peers: peerAddressesOf(clusterFacts.members),
         helper: {
             api: asString(objectOrEmpty(api)["address"]),
             peer: asString(objectAt(storage, "etcd")["peerAddress"]),

@@ -19,7 +19,7 @@ import { RefusedError } from "../../basics/errors";
 import { sampleCertificates } from "../../cluster/external-address";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import type { StaleApiServer } from "../../decide/repair/repair-plan";
-import { haveCommonAddress, formatHostPort } from "../../model/addresses";
+import { haveCommonAddress, formatHostPort, peerAddressesOf } from "../../model/addresses";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, nothingToDo } from "../stage";
 import { hostRefusal } from "../refusal";
@@ -101,10 +101,7 @@ async function requireReachable(operation: HostOperation, server: HostPort, dead
  */
 async function readControllerAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
     const removedControllers = parseRemovedControllers(await cluster.kube.clusterAnnotations());
-    return [
-        ...clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
-        ...removedControllers.flatMap(({ addresses }) => addresses),
-    ];
+    return [...peerAddressesOf(clusterFacts.members), ...removedControllers.flatMap(({ addresses }) => addresses)];
 }
 
 function refusalError({ target, inputs }: HostOperation, oldServer: HostPort, reason: string): RefusedError {
