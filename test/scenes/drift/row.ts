@@ -5,7 +5,7 @@ import type { SimHost } from "../../world/sim";
 export type Role = "controller" | "worker";
 export type Origin = "joined" | "adopted";
 
-/** A kind of drift. `change`, `message` and `up` are the cells of its row in docs/guides/drift-in-ci.md. */
+/** A kind of drift. `change`, `message` and `up` are the cells of its row in docs/development/drift.md. */
 export interface DriftRow {
     readonly change: string;
     /** Part of an entry of `drift`. A word in angle brackets stands for any text. */

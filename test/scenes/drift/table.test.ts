@@ -114,9 +114,9 @@ describeScenes(
 );
 
 if (require.main?.filename !== __filename) {
-    describe("docs/guides/drift-in-ci.md", () => {
+    describe("docs/development/drift.md", () => {
         it("shows the table of drift", () => {
-            const lines = readFileSync(join(root, "docs/guides/drift-in-ci.md"), "utf8").match(/^\|.*\|$/gm) ?? [];
+            const lines = readFileSync(join(root, "docs/development/drift.md"), "utf8").match(/^\|.*\|$/gm) ?? [];
             assert.deepEqual(
                 lines.slice(2).map((line) => line.split(/ *\| */).slice(1, -1)),
                 DRIFT_TABLE.map(({ change, message, up }) => [change, `\`${message}\``, up]),

@@ -12,5 +12,5 @@ const CLOSED_PORT: DriftRow = {
     undo: (host) => host.clearFirewall(),
 };
 
-/** Each kind of drift, in the order of docs/guides/drift-in-ci.md. */
+/** Each kind of drift, in the order of docs/development/drift.md. */
 export const DRIFT_TABLE: readonly DriftRow[] = [...BOOT_ROWS, ...VALUE_ROWS, CLOSED_PORT];
