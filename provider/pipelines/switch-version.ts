@@ -9,16 +9,16 @@ import type { Changes } from "../decide/tasks/changes";
 import { isContainerdDropIn } from "../model/versions/upgrade";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { relabelSelinux } from "../stages/files/label-selinux";
-import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { findObsoleteFiles, removeManagedFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
-import { reinstateOldBundles, waitForPendingImports } from "../stages/upgrade/image-bundles";
+import { reinstateOldBundles, waitForPendingImports, wasRetired } from "../stages/upgrade/image-bundles";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
-import { runOn, pipeline, step, type Steps } from "./pipeline";
+import { pipeline, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 
 type FileChanges = Pick<Changes, "files" | "previous">;
@@ -74,15 +74,16 @@ export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges
 
 /**
  * Removes the files that the program no longer lists. A file from the last successful run is kept if `shouldKeep`
- * returns true for it.
+ * returns true for it. So is the old version's image bundle, which k0s must import after a rollback.
  */
 export const removeObsoleteFilesExcept = pipeline(
     (operation: HostOperation, { previous }: FileChanges, shouldKeep: (path: string) => boolean) => {
-        const { inputs } = operation;
-        const keptFiles = Object.entries(previous.files).filter(([path]) => shouldKeep(path));
-        // `removeObsoleteFiles` spares the files in `inputs.files`, so list the kept files there.
-        const files = { ...Object.fromEntries(keptFiles), ...inputs.files };
-        return runOn({ ...operation, inputs: { ...inputs, files } }, step(removeObsoleteFiles, previous.files));
+        const isKept = (path: string): boolean =>
+            (path in previous.files && shouldKeep(path)) || wasRetired(operation, path);
+        return step(
+            removeManagedFiles,
+            findObsoleteFiles(operation, previous.files).filter((path) => !isKept(path)),
+        );
     },
 );
 

@@ -226,12 +226,40 @@ describe("image bundles in an upgrade", function () {
             failingScripts.clear();
             newRun();
             nodes.w1.outs = await world.refresh("w1", nodes.w1);
+            failingScripts.set("upload-finish", "No space left on device");
             await update("w1", { ...target, k0s: { version: K0S_VERSION }, ...bundle("a.tar", "old") });
             assert.deepEqual(
                 [nodes.w1.outs["k0sVersion"], files.list(IMAGES), imagesOn("w1")],
                 [K0S_VERSION, ["a.tar"], ["old"]],
             );
         });
+
+    it("starts the old k0s with the old bundle if only the version is reverted", async () => {
+        const inputs = { ...(await start()), ...bundle("a.tar", "new") };
+        const { sim } = world;
+        await update("c1", inputs);
+        addDaemonSet(sim.cluster, "kube-proxy");
+        sim.getHost("w1").missingImages.add("kube-proxy");
+        await assert.rejects(update("w1", { ...inputs, timeouts: { ready: 2 } }), /ErrImageNeverPull/);
+
+        sim.getHost("w1").missingImages.clear();
+        const atRestart: string[][] = [];
+        sim.onEvent((event) => {
+            if (isRestart(event)) atRestart.push(imagesOn("w1"));
+        });
+        newRun();
+        await update("w1", { ...inputs, k0s: { version: K0S_VERSION } });
+        assert.deepEqual([atRestart, imagesOn("w1")], [[["new", "old"]], ["new"]]);
+    });
+
+    it("overwrites the waiting bundle of a refused upgrade with the corrected one", async () => {
+        const target = await start();
+        const corrupt = { ...target, ...bundle("a.tar", CORRUPT_BUNDLE), timeouts: { ready: 1 } };
+        await assert.rejects(updateController(corrupt), /containerd has no image/);
+        newRun();
+        await updateController({ ...target, ...bundle("a.tar", "new") });
+        assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+    });
 
     it("restarts nothing after a failed transfer to a worker, and completes in the next run", async () => {
         const inputs = { ...(await start()), ...bundle("a.tar", "new") };

@@ -73,3 +73,13 @@ export function activeBundlePath(path: string): string {
 export function previousBundlePath(path: string): string {
     return `${path}.pulumi-mke-previous`;
 }
+
+/** True for a result of `nextBundlePath`. */
+export function isNextBundle(path: string): boolean {
+    return path.endsWith(nextBundlePath(""));
+}
+
+/** True for a bundle under one of pulumi-mke's temporary names. */
+export function hasTemporaryName(path: string): boolean {
+    return isNextBundle(path) || path.endsWith(previousBundlePath(""));
+}

@@ -22,11 +22,14 @@ import { LocalFileError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { desiredSha256 } from "../../model/options/files";
 import {
+    hasTemporaryName,
     isImageBundle,
+    isNextBundle,
     nextBundlePath,
     partialUploadDirectory,
     prefetchedBundlePath,
     previousBundlePath,
+    retiredBundlePath,
 } from "../../model/machine/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/versions/k0s-version";
@@ -157,7 +160,13 @@ export const removeManagedFiles = onlyIf(
 
 /** The files that pulumi-mke wrote and the program no longer lists. */
 export function findObsoleteFiles(operation: InstallContext, previousFiles: NodeInputs["files"]): string[] {
-    const knownPaths = new Set([...Object.keys(previousFiles), ...Object.keys(recordedFiles(operation))]);
+    // A bundle that a restore has taken from the backup has no entry in the marker.
+    const keptBundles = getCreatedItems(operation)?.files.filter(hasTemporaryName) ?? [];
+    const knownPaths = new Set([
+        ...Object.keys(previousFiles),
+        ...Object.keys(recordedFiles(operation)),
+        ...keptBundles,
+    ]);
     return [...knownPaths].filter((path) => !(path in operation.inputs.files) && isManagedFile(operation, path));
 }
 
@@ -189,7 +198,7 @@ export async function bundlesInUse(
 /** Preserves an image bundle that is still in use and about to be overwritten, by renaming it. */
 async function keepPreviousBundle(operation: InstallContext, path: string, deadline: Deadline): Promise<void> {
     const preservedPath = previousBundlePath(path);
-    if (operation.hostFacts.files?.[preservedPath] !== undefined) return;
+    if (isNextBundle(path) || operation.hostFacts.files?.[preservedPath] !== undefined) return;
     if ((await bundlesInUse(operation, [path], deadline)).length > 0)
         await moveManagedFile(operation, path, preservedPath, deadline);
 }
@@ -304,7 +313,9 @@ async function installFile(operation: InstallContext, desiredFile: FileToWrite, 
     if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
     const stagingDirectory = partialUploadDirectory(inputs);
     const prefetchedPath = prefetchedBundlePath(desiredFile.path, inputs);
-    const keptPaths = [nextBundlePath(desiredFile.path), previousBundlePath(desiredFile.path)].filter((path) =>
+    const previousPath = previousBundlePath(desiredFile.path);
+    const retiredPaths = [desiredFile.path, previousPath].map(retiredBundlePath);
+    const keptPaths = [nextBundlePath(desiredFile.path), previousPath, ...retiredPaths].filter((path) =>
         isRecordedAs(operation, path, desiredFile.sha256),
     );
     const copies = await target.assets.statFiles([prefetchedPath, ...keptPaths], deadline);

@@ -22,6 +22,7 @@ import {
     writeManagedFiles,
 } from "../files/managed-files";
 import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
+import { recordedFiles } from "../record-operation";
 import { action, loggedStage, nothingToDo } from "../stage";
 import { commandDeadline } from "../timing";
 
@@ -87,6 +88,11 @@ export async function reinstateOldBundles(operation: InstallContext): Promise<vo
         if (activePath !== path && !(await operation.target.exists(activePath, commandDeadline())))
             await moveIfPresent(operation, path, activePath);
     }
+}
+
+/** True for a bundle that an unfinished upgrade has retired, even if it has been reinstated since. */
+export function wasRetired(operation: InstallContext, path: string): boolean {
+    return retiredBundlePath(activeBundlePath(path)) in recordedFiles(operation);
 }
 
 async function moveIfPresent(operation: InstallContext, from: string, to: string): Promise<void> {

@@ -64,6 +64,7 @@ async function undoUpgrade(
             [from, ["k0s"]],
         );
     }
+    assert.deepEqual([restored.list(IMAGES), restored.text(`${IMAGES}/bundle.tar`)], [["bundle.tar"], from]);
     assert.equal(sim.getHost("w1").files.text(VOLUME), "data");
     return sim.events.slice(since).some(({ host, detail }) => host === "w1" && detail === "reset");
 }
