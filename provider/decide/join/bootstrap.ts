@@ -14,6 +14,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
 import { networkRangesOf } from "../../model/settings/values";
 import { parseOwner } from "../../model/program/owner";
+import { refuseAddressFamily, withApiAddress } from "../host/address-family";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf } from "../identity/identity";
 import { hasK0sData, k0sUnitOf } from "../identity/scenario";
@@ -186,7 +187,8 @@ function planBootstrapOnHost(
     if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);
     return (
-        refuseIfK0sctlLocked(host) ?? {
+        refuseIfK0sctlLocked(host) ??
+        refuseAddressFamily(peer.address, inputs, withApiAddress(inputs, peer.address)) ?? {
             kind: "bootstrap",
             host,
             nodeName,

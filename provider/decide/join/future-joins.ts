@@ -5,6 +5,7 @@ import { isSameMachine, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { networkRangesOf } from "../../model/settings/values";
+import { refuseAddressFamily, withApiAddress } from "../host/address-family";
 import { refuseOtherArchitecture } from "../host/architecture";
 import { nameCollisions, refuseInvalidNodeName, duplicateMachineIdRefusal } from "../host/collisions";
 import { versionSkewProblems } from "../host/component-versions";
@@ -64,11 +65,16 @@ export function predictJoinRefusals(
     joiners: readonly FutureNode[],
     version: string,
 ): JoinRefusals {
+    const firstAddress = addressOfNode(firstController);
+    const cluster = withApiAddress(firstController.inputs, firstAddress);
     const refusals = joiners.flatMap((node, index) => {
         const earlierNodes = [firstController, ...joiners.slice(0, index)];
         return [
             refuseHostProblems(node, platformProblems(node, version, firstController.inputs.k0sConfig)),
             refuseIncompatibleBinary(node, firstController.host, version),
+            node.inputs.role === "worker"
+                ? undefined
+                : refuseAddressFamily(addressOfNode(node, [firstAddress]), cluster, cluster),
             refuseDuplicateAddress(node, earlierNodes),
             refuseTakenName(node, earlierNodes),
         ].flatMap((refusal) => (refusal === undefined ? [] : [[node.host.address, refusal] as const]));

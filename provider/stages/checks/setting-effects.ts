@@ -27,8 +27,8 @@ import {
     isBelowAny,
     isClusterWideField,
 } from "../../model/settings/table";
-import { isSameFamily } from "../../decide/host/names";
-import { networkRangesOf, type SettingSources } from "../../model/settings/values";
+import { refuseAddressFamily } from "../../decide/host/address-family";
+import type { SettingSources } from "../../model/settings/values";
 import { departingControllers } from "../../decide/removal/departing-nodes";
 import { respondingMembers } from "../../decide/api-access/external-address";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
@@ -237,13 +237,8 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         ...findRangeOverNodes(inherit(cluster.config), own, listNodeAddresses(operation)),
     ]);
     requireRoomInEtcd(operation, { k0sConfig: cluster.config }, own.k0sConfig);
-    // Without an external address, the API server publishes its own address in the `kubernetes` Service, and exits if it cannot.
-    const [range = ""] = networkRangesOf({ k0sConfig: cluster.config }).services;
-    if (externalHostOf(own.k0sConfig) === undefined && !isSameFamily(peerAddress, range)) {
-        const what = `its API address would be ${peerAddress}, which is not of the address family of the Service range ${range}`;
-        const advice = "Set `privateAddress` to an address of that family, which the machine must have.";
-        throw settingsRefusal(operation, what, { advice });
-    }
+    const refusal = refuseAddressFamily(peerAddress, own, { k0sConfig: cluster.config });
+    if (refusal !== undefined) throw settingsRefusal(operation, refusal.what, { advice: refusal.advice });
     if (changesAddress(changes)) checkWorkersLeftBehind(operation, own.k0sConfig);
     await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.

@@ -1,5 +1,5 @@
 /** What a bootstrap checks on the hosts that join after it (safety.md 27). */
-import assert from "node:assert/strict";
+import { strict as assert } from "node:assert";
 import { parse } from "yaml";
 import { readNodeLocalBalancer } from "../../../provider/adapters/k0s/network";
 import { type BootstrapCase, ONE, TWO } from "./case";
@@ -50,6 +50,26 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
             assert.match(error, /10\.91\.0\.22/);
             assert.doesNotMatch(error, /cannot bootstrap|10\.91\.0\.23/);
             assert.ok(site.markerOn("w3"));
+        },
+    },
+    {
+        title: "refuses an IPv6-only controller, first or not, before it creates a cluster with IPv4 Services",
+        async play(site) {
+            site.sim.addHost("c7", { address: "2001:db8::17", addresses: [] });
+            const error = /would be 2001:db8::17, .* 10\.96\.0\.0\/12/;
+            assert.match(await site.tryUp(["c7"]), error);
+            assert.equal(site.changeCount, 0);
+            assert.match(await site.tryUp(["c1", "c7"]), error);
+            assert.equal(site.clustersCreated, 0);
+            await site.up(ONE);
+        },
+    },
+    {
+        title: "accepts an IPv6-only controller if dual stack takes its primary family from that address",
+        async play(site) {
+            site.sim.addHost("c7", { address: "2001:db8::17", addresses: [] });
+            const dualStack = { enabled: true, IPv6podCIDR: "fd00::/108", IPv6serviceCIDR: "fd01::/108" };
+            await site.up(["c7"], { k0sConfig: { spec: { network: { dualStack } } } });
         },
     },
     {
