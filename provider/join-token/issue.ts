@@ -14,7 +14,7 @@ import type { Run } from "../run/run";
 import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
 import { gatherJoinFacts, observeToken, requirePlan, reasonsWithoutCluster } from "./observe";
 import { revokeUnstored } from "./revoke";
-import { tokenRecordOf } from "./unstored";
+import { listUnstoredTokens, tokenRecordOf } from "./unstored";
 import { requireNoDeferredCutOff } from "../operations/update/follow-controllers";
 
 const WITH_RETRIES = { shouldRetryConnect: true };
@@ -74,7 +74,7 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
         inputs,
         async (connection, deadline) => {
             await revokeUnstored(run, connection, inputs, deadline);
-            const observation = await observeToken(run, connection, state, inputs, deadline);
+            const observation = await observeToken(connection, state, inputs, deadline);
             if (observation.replacementReason === undefined)
                 await connection.kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + state.tokenId]: inputs.owner });
             return observation;
@@ -94,8 +94,8 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
 
 /** Only records drift. An error would abort the refresh of the whole stack. */
 export async function refresh(run: Run, state: JoinTokenState): Promise<JoinTokenState> {
-    const { replacementReason, updateReason } = await withIssuingCluster(run, state, (connection, deadline) =>
-        observeToken(run, connection, state, state, deadline),
+    const { replacementReason, updateReason } = await withIssuingCluster(run, state, async (connection, deadline) =>
+        observeToken(connection, state, state, deadline, await listUnstoredTokens(run, connection.kube, state.owner)),
     ).catch((error: unknown) => reasonsWithoutCluster(state, error));
     const drift = [replacementReason, updateReason].filter((reason) => reason !== undefined);
     for (const reason of drift) logOf(state).warn(reason);

@@ -21,9 +21,7 @@ import { apiServerNamesToResolve } from "../decide/api-access/stranded-workers";
 import type { JoinTokenInputs, JoinTokenState } from "../model/options/join-token";
 import { DEFAULT_WORKER_PROFILE } from "../model/settings/worker-config";
 import { waitForProfile } from "../stages/checks/worker-config";
-import type { Run } from "../run/run";
 import { clusterOf } from "./connect";
-import { listUnstoredTokens } from "./unstored";
 
 export async function gatherJoinFacts(
     connection: ClusterConnection,
@@ -71,16 +69,16 @@ export interface TokenObservation {
     readonly updateReason: string | undefined;
 }
 
+/** `unstoredIds` are the tokens that killed creates have left. */
 export async function observeToken(
-    run: Run,
     connection: ClusterConnection,
     state: JoinTokenState,
     inputs: JoinTokenInputs,
     deadline: Deadline,
+    [unstoredId]: readonly string[] = [],
 ): Promise<TokenObservation> {
     const facts = await gatherJoinFacts(connection, inputs, deadline);
     const plan = planJoinToken(facts, inputs);
-    const [unstoredId] = await listUnstoredTokens(run, connection.kube, inputs.owner);
     const leftover = unstoredId && `a killed create has left the unused token ${unstoredId}`;
     return {
         plan,

@@ -24,6 +24,7 @@ import {
     requirePlan,
     type TokenObservation,
 } from "./observe";
+import { listUnstoredTokens } from "./unstored";
 
 const EC2_USER_DATA_BYTES = 16 * 1024;
 /** For the token, about 1,700 bytes with k0s's own CA, and the rest that depends on the cluster. */
@@ -90,8 +91,14 @@ async function observeReasons(
         containsUnknown(inputs) || mayClusterChange ? { ...state, cluster: reachableCluster(state, inputs) } : inputs;
     let observation: TokenObservation;
     try {
-        observation = await withListedCluster(known, (connection, deadline) =>
-            observeToken(run, connection, state, known, deadline),
+        observation = await withListedCluster(known, async (connection, deadline) =>
+            observeToken(
+                connection,
+                state,
+                known,
+                deadline,
+                await listUnstoredTokens(run, connection.kube, known.owner),
+            ),
         );
     } catch (error) {
         return reasonsWithoutCluster(state, error);
