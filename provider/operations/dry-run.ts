@@ -53,11 +53,12 @@ import { recordJoiningMachine } from "./create/join";
 import { withResolvedServers } from "./reconcile/api-servers";
 import { probeClusterWarnings } from "./reconcile/cluster-warnings";
 import { buildFacts, gatherSharedFacts } from "./reconcile/facts";
-import { observe } from "./reconcile/loop";
+import { observe, runRounds } from "./reconcile/loop";
 import { hostOperationOf, withHostAccess, operationOf } from "./reconcile/operation";
 import { newNode, type Session } from "./reconcile/session";
 import { planUntilStable } from "./reconcile/plan-until-stable";
 import type { ReconcileRound } from "./reconcile/task";
+import { avoidNewerHelper } from "./reconcile/unsuitable-helper";
 import { inputChangesOf } from "./update/repair";
 import { dryRunRemoval } from "../pipelines/removal-checks";
 import { buildRemovalArgs } from "./reconcile/remove-node";
@@ -155,8 +156,7 @@ export function withDryRun<T>(
     { olds, predictCluster, getReplacementContext, predictHandover, use }: DryRunOptions<T>,
 ): Promise<T> {
     const node = newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName }));
-    // `observe` opens a session for reading only.
-    return observe(node, async (session) => {
+    return runRounds<T>(node, "read", async (session) => {
         const inputChanges = olds && inputChangesOf(olds, session.inputs);
         const planAll = (facts: Facts): Forecast =>
             forecastOperations(facts, {
@@ -168,10 +168,12 @@ export function withDryRun<T>(
         // A host without state is probed as for a join, and the host of a delete as for its removal.
         const probeAs = state === undefined ? "add" : predictHandover && "remove";
         const observedFacts = await gatherStableFacts(session, probeAs, planAll);
+        const retry = state === undefined ? avoidNewerHelper(session, observedFacts) : undefined;
+        if (retry !== undefined) return retry;
         const predictedFacts = await predictFacts(session, observedFacts, predictCluster);
         const initialCheckFacts = await gatherInitialCheckFacts(session, predictedFacts);
         const forecast = applyInitialChecks(planAll(predictedFacts), initialCheckFacts);
-        return use(toConnectedDryRun(session, predictedFacts, forecast, predictHandover), session);
+        return { done: await use(toConnectedDryRun(session, predictedFacts, forecast, predictHandover), session) };
     });
 }
 

@@ -52,6 +52,7 @@ import {
     type StoredNode,
     withSession,
 } from "../reconcile/session";
+import { avoidNewerHelper } from "../reconcile/unsuitable-helper";
 import { isUnreachable, probeBriefly } from "../reconcile/target";
 import { shouldAwaitReplacement } from "../../decide/workloads/baseline";
 import { listEvictablePods } from "../../stages/workloads/evidence";
@@ -126,7 +127,7 @@ export function withPlannedSuccessor<T>(
     const { run, old, inputs, isInService } = replacement;
     const isSameAddress = haveCommonAddress([inputs.host], [old.host]);
     const node: ManagedNode = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
-    return withSession(node, async (session) => {
+    const plan = async (session: Session): Promise<T> => {
         // Skipping is safe, because the delete refuses to remove the only controller.
         if (session.isOnlyController) return action({ skipped: "its predecessor is the only controller" });
         const probed = await probeSuccessorHost(session, isInService);
@@ -140,8 +141,13 @@ export function withPlannedSuccessor<T>(
         if (isSameAddress && !isSameMachine(old, host)) return action({ skipped: "another machine has its address" });
         const isMoved = !isSameAddress && isMachineOfNode(host, old) && isSameMachine(old, host);
         const refusal = isMoved ? await refuseMovedHost(replacement) : undefined;
-        return action(refusal ?? (await planSuccessor(session, replacement, host)));
-    });
+        if (refusal !== undefined) return action(refusal);
+        const cluster = await readClusterFacts(session);
+        // The join will also pass over a helper whose k0s is too new for it.
+        if (avoidNewerHelper(session, { cluster }) !== undefined) return withSession(node, plan);
+        return action(await planSuccessor(session, replacement, host, cluster));
+    };
+    return withSession(node, plan);
 }
 
 /** The new `host` is the predecessor's own machine. Refuses unless the program asks for its erasure, and that can work. */
@@ -224,9 +230,10 @@ async function planSuccessor(
     baseSession: Session,
     { old, predictCluster }: Replacement,
     probedHost: HostFacts,
+    observedCluster: ClusterFacts,
 ): Promise<PlannedSuccessor | Refusal> {
     const { run } = baseSession;
-    const currentCluster = await detectReplacedMachines(baseSession, await readClusterFacts(baseSession));
+    const currentCluster = await detectReplacedMachines(baseSession, observedCluster);
     const cluster = clusterAfterRemoval(predictCluster?.(currentCluster) ?? currentCluster, old);
     // MKE may configure other directories for new nodes. In that case, a host without k0s is probed again.
     const actualHost = await reprobeWithMkePaths(

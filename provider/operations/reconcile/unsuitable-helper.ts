@@ -13,7 +13,7 @@ import type { Session } from "./session";
 const FORBIDDEN = 403;
 
 /** Requests a retry if the helper's k0s is too new for a join, or was upgraded after the session opened. */
-export function avoidNewerHelper({ node }: Session, { cluster }: Facts): RetryRequest | undefined {
+export function avoidNewerHelper({ node }: Session, { cluster }: Pick<Facts, "cluster">): RetryRequest | undefined {
     const { inputs, avoidedHelpers } = node;
     const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
     if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return undefined;

@@ -1,5 +1,5 @@
 /** Tests clusters whose upgrade by another tool has stalled or ended. */
-import assert from "node:assert/strict";
+import { strict as assert } from "node:assert";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
@@ -106,6 +106,18 @@ describeScenes("an upgrade by another tool", __filename, [
             assert.deepEqual(scene.usable.sort(), ["c1", "c2", "c3", "w1"]);
         },
     },
+    ...Object.entries({ added: { pools: { pool: "w1 w2" } }, replaced: { per: { w1: { triggers: ["1"] } } } }).map(
+        ([change, edit]): SceneCase => ({
+            title: `a worker is ${change} without a false refusal while the first controller is a minor version ahead`,
+            start: { ...THREE, pools: { pool: "w1" } },
+            async play(scene) {
+                await upgradeManually(scene, "c1", "v1.37.0+k0s.0");
+                const preview = (await scene.preview(edit)) + scene.warnings;
+                await scene.up(edit);
+                assert.doesNotMatch(preview, /would be newer/);
+            },
+        }),
+    ),
     {
         title: "controllers that are two minor versions apart block a join",
         start: THREE,
