@@ -13,6 +13,7 @@ import { checkExternalAddress } from "../stages/checks/external-address";
 import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { requireSuccessorProcesses } from "../stages/health/processes";
 import { verifySuccessors } from "../stages/health/successors";
+import { requireForwardingOnLeader } from "../stages/membership/leave-etcd";
 import { waitForMkeDefragmentation, warnOfScheduledBackups } from "../stages/mke/leaving-controller";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
@@ -74,6 +75,15 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         phases: ["host"],
         steps: ({ log }, { host, steps }) =>
             steps.hostCleanup !== "none" && runOn(host && { ...host, log }, requireResettable),
+    },
+    {
+        name: "SSH forwarding",
+        requiredAccess: "cluster",
+        phases: ["host"],
+        steps: (_, { host, member, steps }) =>
+            member?.health === "healthy" &&
+            steps.leave === "leave" &&
+            runOn(host, step(requireForwardingOnLeader, member)),
     },
     { name: "versions", requiredAccess: "cluster", phases: ["cluster"], steps: () => checkVersions },
     {

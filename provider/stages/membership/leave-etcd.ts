@@ -2,13 +2,13 @@ import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
 import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/etcd/etcd-verdict";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { ForwardingForbiddenError, RefusedError } from "../../basics/errors";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
-import type { Operation } from "../operation";
+import type { HostOperation, Operation } from "../operation";
 import { requireRemovable } from "../checks/recheck-membership";
 import { loggedStage, nothingToDo, stage } from "../stage";
-import { COMMAND_SECONDS } from "../timing";
+import { COMMAND_SECONDS, commandDeadline } from "../timing";
 
 const STAGE = "leaving etcd";
 /**
@@ -55,6 +55,22 @@ export const moveEtcdLeadership = stage(
         return `${successorId === helperId ? cluster.helperController.address : "another member"} leads now`;
     },
 );
+
+/** `moveEtcdLeadership` connects to the leader's own etcd, but only after the drain. */
+export async function requireForwardingOnLeader(
+    { cluster, target, inputs }: HostOperation,
+    { id }: Member,
+): Promise<void> {
+    try {
+        if ((await cluster.etcd.status()).leaderId !== id) return;
+        const etcd = await connectEtcd(target, inputs.dataDir, commandDeadline());
+        await etcd.status().finally(() => etcd.close());
+    } catch (error) {
+        // Any other failure may pass before the member leaves.
+        const forwardingError = ForwardingForbiddenError.findIn(error);
+        if (forwardingError !== undefined) throw forwardingError;
+    }
+}
 
 /**
  * Sets `spec.leave` on the EtcdMember, and waits until etcd no longer lists the member. If k0s revokes the request or

@@ -1,5 +1,6 @@
-import assert from "node:assert/strict";
-import { describeScenes } from "../../world/engine/describe-scenes";
+import { strict as assert } from "node:assert";
+import { isCordon } from "../../world/engine/events";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
 const start = { plain: true, cp: "c1", role: "controller" } as const;
 const WITH_W1 = { pools: { pool: "w1" } };
@@ -9,10 +10,8 @@ const CASES = [
     { subject: "the helper controller", host: "c1", edit: WITH_W1 },
 ];
 
-describeScenes(
-    "an SSH server that forbids forwarding",
-    __filename,
-    CASES.map(({ subject, host, edit }) => ({
+describeScenes("an SSH server that forbids forwarding", __filename, [
+    ...CASES.map(({ subject, host, edit }): SceneCase => ({
         title: `is found by the preview on ${subject}, and the run passes once it is configured as advised`,
         start,
         async play(scene) {
@@ -24,4 +23,18 @@ describeScenes(
             await scene.up(edit);
         },
     })),
-);
+    {
+        title: "is found on a leaving etcd leader by the preview, and before the drain",
+        start: { plain: true, cp: "c1 c2 c3" },
+        async play(scene) {
+            const edit = { cp: "c2 c3" };
+            scene.sim.getHost("c1").forbidsForwarding = true;
+            await scene.preview(edit);
+            assert.match(scene.log.join(), /forbids port forwarding/);
+            assert.match(await scene.tryUp(edit), /`DisableForwarding no`/);
+            assert.ok(!scene.sim.events.some(isCordon));
+            scene.sim.getHost("c1").forbidsForwarding = false;
+            await scene.up(edit);
+        },
+    },
+]);
