@@ -130,6 +130,21 @@ export function withLimitOfPeers(stored: NodeInputs, others: readonly RawObject[
         : withCurrentLimit(stored, peer);
 }
 
+/** For a dropped plain node: a permission that concerns other stacks' locks holds if any declared node has it. */
+export function withLockOfPeers(stored: NodeInputs, others: readonly RawObject[]): NodeInputs {
+    const adoptStale = others.some(({ lock }) => objectOrEmpty(lock)["adoptStale"] === true);
+    return adoptStale ? { ...stored, lock: { adoptStale } } : stored;
+}
+
+/** Raises each timeout to the longest in `programTimeouts`. None is lowered, as a slow host may have had its own. */
+export function withLongestTimeouts(stored: NodeInputs, programTimeouts: readonly RawObject[]): NodeInputs {
+    const entries = Object.entries(stored.timeouts).map(([name, seconds]: [string, number]) => {
+        const values = programTimeouts.map((timeouts) => timeouts[name]).filter((value) => typeof value === "number");
+        return [name, Math.max(seconds, ...new Set(values))] as const;
+    });
+    return { ...stored, timeouts: { ...stored.timeouts, ...Object.fromEntries(entries) } };
+}
+
 /** Returns `{ [name]: value }` for spreading, or undefined if the value is missing or Pulumi does not know it yet. */
 function pickIfKnown(settings: unknown, name: string): RawObject | undefined {
     const value = objectOrEmpty(settings)[name];

@@ -105,6 +105,8 @@ interface CheckRecord {
     readonly usesDefaultMaxControllers: boolean;
     /** `drain` without defaults. */
     readonly drain: RawObject;
+    /** `timeouts` without defaults. */
+    readonly timeouts: RawObject;
 }
 
 /**
@@ -158,6 +160,7 @@ export class Program {
             storedLifecycle,
             usesDefaultMaxControllers,
             drain: objectOrEmpty(rawInputs["drain"]),
+            timeouts: objectOrEmpty(rawInputs["timeouts"]),
         };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
@@ -373,6 +376,14 @@ export class Program {
         return (
             this.findDeclaredEntry(node)?.checked?.drain ?? (component && objectOrEmpty(component.settings["drain"]))
         );
+    }
+
+    /** The `timeouts` inputs, without defaults, of the node's resource, or else of those that may be in its cluster. */
+    explicitTimeouts(node: NodeResourceId, clusterId: string | undefined): RawObject[] {
+        const own = this.findDeclaredEntry(node);
+        return (own === undefined ? [...this.entries.values()] : [own])
+            .filter((entry) => entry.isDeclared && (entry.clusterId ?? clusterId) === clusterId)
+            .flatMap(({ checked }) => checked?.timeouts ?? []);
     }
 
     /** The `drain` inputs of the checked resources, without defaults. A strict component counts even if unchecked. */

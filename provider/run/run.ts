@@ -11,7 +11,14 @@ import { InFlightOperations } from "./in-flight";
 import { KnownJoinTokens } from "./join-tokens";
 import { parseControllers, KnownControllers } from "./known-controllers";
 import { KnownOutputs } from "./known-outputs";
-import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings, withLimitOfPeers } from "./permissions";
+import {
+    unreachableHostsFromEnv,
+    RemovalPermissions,
+    withCurrentSettings,
+    withLimitOfPeers,
+    withLockOfPeers,
+    withLongestTimeouts,
+} from "./permissions";
 import { parseResourceId, Program } from "./program";
 import { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import { DEFAULT_DRAIN_SECONDS, type DrainInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
@@ -106,16 +113,17 @@ export class Run {
         const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
         // If the user removed the node from a component's `hosts`, the current settings come from that component.
         const formerComponent = this.program.findComponentThatDropped(node);
+        const peers = this.peersIfDropped(node);
         const currentInputs =
             formerComponent === undefined
-                ? withLimitOfPeers(resourceInputs, this.peersIfDropped(node))
+                ? withLockOfPeers(withLimitOfPeers(resourceInputs, peers), peers)
                 : withCurrentSettings(resourceInputs, formerComponent.settings);
         // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
         const component = formerComponent ?? this.program.componentOf({ ...node, owner });
         const { minControllers = currentInputs.cluster.minControllers } = component ?? {};
         const inputs: NodeInputs = {
-            ...currentInputs,
+            ...withLongestTimeouts(currentInputs, this.program.explicitTimeouts(node, node.clusterId)),
             drain: this.removalDrain(node, currentInputs.drain),
             cluster: { ...currentInputs.cluster, minControllers },
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is

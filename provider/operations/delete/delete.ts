@@ -58,6 +58,9 @@ import type { Handover } from "../../model/drains/handover";
 
 const ENGINE_HANG_ADVICE =
     "With `--continue-on-error`, Pulumi does not exit after this failure: press Ctrl-C once no operation is running.";
+const DROPPED_TIMEOUT_ADVICE = "Set that timeout on any node that remains in the program.";
+const STORED_TIMEOUT_ADVICE =
+    "This command uses the stored timeout, so first store a higher one with `pulumi up`, with this node in the program.";
 
 type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
@@ -90,6 +93,8 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     const advice: string[] = [];
     if (hasChanged && progress.isBackInService !== true)
         advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
+    if (error.message.includes("raise `timeouts.") && run.program.resourceOf(state) === undefined)
+        advice.push(run.program.checkedInputs().length > 0 ? DROPPED_TIMEOUT_ADVICE : STORED_TIMEOUT_ADVICE);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
     return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(advice.join(" "));
 }

@@ -5,6 +5,7 @@ import { listedHostsOf } from "../../inputs/controllers";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { containsCiphertext } from "../../model/program/stack-state";
+import { withLongestTimeouts } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { guessConnection } from "../../run/sibling-connection";
 
@@ -60,7 +61,9 @@ export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): Nod
         // Without its host, it is removed only if it is proven dead.
         onUnreachable: "remove-from-cluster",
     };
-    return completeInputs(kind, inputs);
+    const clusterId = run.controllers.findClusterId(via.cluster.controllers.map((controller) => controller.host));
+    const timeouts = run.program.explicitTimeouts({ role: kind, owner }, clusterId);
+    return withLongestTimeouts(completeInputs(kind, inputs), timeouts);
 }
 
 function isReadable(value: unknown): boolean {
