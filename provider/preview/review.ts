@@ -355,8 +355,12 @@ class ChangeReview {
         const listedHosts = listedControllerHosts(news);
         if (listedHosts.length === 0 || containsUnknown(listedHosts)) return undefined;
         const declaredHosts = relatedGroups.flatMap((group) => group.hosts.flatMap(({ host }) => host ?? []));
-        const addresses = new Set([old.host, ...storedHosts, ...listedHosts, ...declaredHosts].map(normalizeAddress));
-        return Math.max(declaredCount, addresses.size);
+        // A successor takes its predecessor's place, so the stored and the new addresses are counted separately.
+        const successor = normalizeAddress(String(news["host"]));
+        const countWithOld = (hosts: readonly string[]): number =>
+            new Set([old.host, ...hosts].map(normalizeAddress)).size;
+        const otherHosts = [...listedHosts, ...declaredHosts].filter((host) => normalizeAddress(host) !== successor);
+        return Math.max(declaredCount, countWithOld(storedHosts), countWithOld(otherHosts));
     }
 
     /**

@@ -175,6 +175,28 @@ describe("the offline preview", () => {
         );
     });
 
+    it("does not count the successors of controllers that are deleted first", async () => {
+        const separate = (hosts: string[]) => () =>
+            hosts.map(
+                (host, index) =>
+                    new MkeControllerNode(
+                        `c${index}`,
+                        { host, cluster: { controllers: hosts } },
+                        { deleteBeforeReplace: true },
+                    ),
+            );
+        const next = ["10.0.1.4", "10.0.1.5", "10.0.1.6"];
+        for (const hosts of [[...C.slice(0, 2), ...next.slice(2)], next])
+            assert.match(
+                await edit(separate(C), separate(hosts)),
+                /10\.0\.1\.6 joins \(3 → 2 → 3 controllers; meanwhile etcd tolerates 0 failures\)/,
+            );
+        await assert.rejects(
+            edit(separate(C.slice(0, 1)), separate(next.slice(0, 1))),
+            refusal(/erases the only controller/),
+        );
+    });
+
     const lone = { hosts: C.slice(0, 1), onDestroy: "reset" } as const;
     const minThree = { onDestroy: "reset", cluster: { minControllers: 3 } } as const;
     for (const [title, before, after, expected] of [
