@@ -11,7 +11,7 @@ import type { FinishedChange, RestorePoint } from "../model/settings/restore-poi
 import { findOutage, requireWrites } from "../stages/health/writes";
 import type { InstallContext } from "../stages/operation";
 import { writeHostMarker } from "../stages/record-operation";
-import { reprobe } from "../stages/reprobe";
+import { readK0sStatus } from "../stages/reprobe";
 import { isRollbackQuorumSafe, restorePreviousFiles } from "../stages/service/reconfigure-service";
 import {
     discardRestorePoint,
@@ -135,6 +135,6 @@ async function rollBack(
 /** Only then can the controller be a helper. */
 function waitUntilK0sResponds(host: InstallContext): Promise<true> {
     const poll = async (): Promise<PollResult<true>> =>
-        (await reprobe(host)).status.state === "responding" ? { done: true } : { pendingReason: "k0s is starting" };
+        (await readK0sStatus(host)).state === "responding" ? { done: true } : { pendingReason: "k0s is starting" };
     return waitFor({ stage: "waiting for k0s", deadline: Deadline.afterSeconds(host.inputs.timeouts.api), poll });
 }

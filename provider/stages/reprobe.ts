@@ -1,12 +1,21 @@
+import type { ProbePaths } from "../adapters/host";
 import type { Deadline } from "../basics/deadline";
 import type { HostFacts } from "../model/host";
 import type { HostContext } from "./operation";
 import { commandDeadline } from "./timing";
 
+type Host = Pick<HostContext, "target" | "inputs">;
+
 /** Reads the host's current facts, because an operation's `hostFacts` date from before its first change. */
-export function reprobe(
-    { target, inputs }: Pick<HostContext, "target" | "inputs">,
-    deadline: Deadline = commandDeadline(),
-): Promise<HostFacts> {
-    return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+export function reprobe(host: Host, deadline: Deadline = commandDeadline()): Promise<HostFacts> {
+    return host.target.probe(pathsOf(host), deadline);
+}
+
+/** The part of `reprobe` that is cheap enough to poll. */
+export function readK0sStatus(host: Host, deadline: Deadline = commandDeadline()): Promise<HostFacts["status"]> {
+    return host.target.k0sStatus(pathsOf(host), deadline);
+}
+
+function pathsOf({ inputs }: Host): ProbePaths {
+    return { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
 }

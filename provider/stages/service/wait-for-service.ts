@@ -6,6 +6,7 @@ import { readCluster } from "../../cluster/cluster-view";
 import { checkWrites } from "../health/writes";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
+import { readK0sStatus } from "../reprobe";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
@@ -44,17 +45,13 @@ async function waitUntilResponding(
     options: Pick<WaitOptions<true>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<void> {
-    const { target, inputs } = operation;
     await recordStateBeforeKubelet(operation, deadline);
     await waitWithDiagnosis<true>(operation, {
         stage: STAGE,
         deadline,
         ...options,
         poll: async () => {
-            const status = await target.k0sStatus(
-                { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
-                deadline,
-            );
+            const status = await readK0sStatus(operation, deadline);
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { pendingReason: `k0s is not responding: ${status.reason}` };
