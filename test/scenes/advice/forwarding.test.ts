@@ -1,4 +1,4 @@
-import { strict as assert } from "node:assert";
+import assert from "node:assert/strict";
 import { isCordon } from "../../world/engine/events";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 

@@ -1,5 +1,5 @@
 /** What a bootstrap checks on the hosts that join after it (safety.md 27). */
-import { strict as assert } from "node:assert";
+import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { readNodeLocalBalancer } from "../../../provider/adapters/k0s/network";
 import { type BootstrapCase, ONE, TWO } from "./case";

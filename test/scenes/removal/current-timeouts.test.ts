@@ -1,5 +1,5 @@
 /** Tests that a removal follows the advice of a timeout's or a lock's error, although Pulumi passes it only the stored inputs. */
-import { strict as assert } from "node:assert";
+import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";

@@ -1,5 +1,5 @@
 /** Tests clusters whose upgrade by another tool has stalled or ended. */
-import { strict as assert } from "node:assert";
+import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
