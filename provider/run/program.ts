@@ -383,7 +383,7 @@ export class Program {
         const own = this.findDeclaredEntry(node);
         return (own === undefined ? [...this.entries.values()] : [own])
             .filter((entry) => entry.isDeclared && (entry.clusterId ?? clusterId) === clusterId)
-            .flatMap(({ checked }) => checked?.timeouts ?? []);
+            .flatMap(({ checked }) => (checked === undefined ? [] : [checked.timeouts]));
     }
 
     /** The `drain` inputs of the checked resources, without defaults. A strict component counts even if unchecked. */
