@@ -7,6 +7,7 @@ import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { AbortPromise, StreamTail, type ExitStatus, type RemoteCommand } from "../ssh/remote-command";
 import { buildCommandLine, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
+import type { ExpectedContent } from "./index";
 import type { ScriptStream } from "./relay";
 import { diagnoseRootFailure } from "./root-failure";
 import {
@@ -133,15 +134,15 @@ export class RootShell {
 
     /**
      * Uploads into a file that an earlier script has created. Fails if that file is missing, for example because a
-     * different machine now responds at the address. Returns the size and SHA-256 of the data sent. `totalBytes` is
-     * used only for progress messages.
+     * different machine now responds at the address. Returns the size of the data sent, and the SHA-256 that the
+     * host must verify. The data is hashed only if `expected` has no checksum, because many hosts receive the same file.
      */
     async upload(
         path: string,
         content: Readable,
         stage: string,
         deadline: Deadline,
-        totalBytes?: number,
+        expected: ExpectedContent,
     ): Promise<{ readonly size: number; readonly sha256: string }> {
         const task = await this.start({ kind: "take", path }, stage, deadline);
         const hash = createHash("sha256");
@@ -149,8 +150,8 @@ export class RootShell {
         const hashingStream = new Transform({
             transform: (chunk: Buffer, _encoding, done) => {
                 size += chunk.length;
-                hash.update(chunk);
-                deadline.reportStatus(describeUploadProgress(size, totalBytes));
+                if (expected.sha256 === undefined) hash.update(chunk);
+                deadline.reportStatus(describeUploadProgress(size, expected.size));
                 done(null, chunk);
             },
         });
@@ -171,7 +172,7 @@ export class RootShell {
                 output: task.stderr.toString(),
             });
         }
-        return { size, sha256: hash.digest("hex") };
+        return { size, sha256: expected.sha256?.toLowerCase() ?? hash.digest("hex") };
     }
 
     private async pipeContent(

@@ -135,8 +135,9 @@ class SshHost extends UnboundSshHost implements Host {
         const temporaryPath = beginOutput.toString().trim();
         try {
             this.requireShellSafePath(temporaryPath, stage);
-            const uploaded = await this.shell.upload(temporaryPath, content, stage, deadline, expected.size);
-            this.verifyUpload(stage, uploaded, expected);
+            const uploaded = await this.shell.upload(temporaryPath, content, stage, deadline, expected);
+            if (expected.size !== undefined && expected.size !== uploaded.size)
+                throw this.commandError(stage, `the source has ${uploaded.size} bytes, ${expected.size} were expected`);
             const values = {
                 TEMPORARY: temporaryPath,
                 FILE: path,
@@ -151,7 +152,7 @@ class SshHost extends UnboundSshHost implements Host {
                 values,
                 stage,
                 deadline,
-                "cannot move the file into place",
+                "cannot verify the file and move it into place",
             );
             return sizeAndMtime.toString().trim();
         } catch (error) {
@@ -323,14 +324,5 @@ class SshHost extends UnboundSshHost implements Host {
         const code = /^(\d+)\n/.exec(stdout)?.[1];
         if (code === undefined) throw this.commandError(stage, "unexpected output");
         return { exitCode: Number(code), output: stdout.slice(code.length + 1) };
-    }
-
-    private verifyUpload(stage: string, uploaded: { size: number; sha256: string }, expected: ExpectedContent): void {
-        if (expected.size !== undefined && expected.size !== uploaded.size) {
-            throw this.commandError(stage, `the source has ${uploaded.size} bytes, ${expected.size} were expected`);
-        }
-        if (expected.sha256 !== undefined && expected.sha256.toLowerCase() !== uploaded.sha256) {
-            throw this.commandError(stage, `sha256 of the source is ${uploaded.sha256}, not ${expected.sha256}`);
-        }
     }
 }

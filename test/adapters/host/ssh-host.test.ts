@@ -100,7 +100,10 @@ describeOverSshd("a host over a real sshd", (scene) => {
         const put = (expected: object, content = Readable.from([Buffer.from("new")])): Promise<void> =>
             scene.host.putExecutable(file, content, expected, soon());
         await assert.rejects(put({ size: 4 }), /3 bytes, 4 were expected/);
-        await assert.rejects(put({ sha256: "00" }), /sha256 of the source/);
+        await assert.rejects(
+            put({ sha256: "00" }),
+            /cannot verify the file[^]*sha256 of the upload is 11507a0e\w+, not 00/,
+        );
         const broken = new Readable({ read: () => undefined });
         setImmediate(() => broken.destroy(new Error("helper went away")));
         await assert.rejects(put({}, broken), /helper went away/);
