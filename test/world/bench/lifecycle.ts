@@ -51,7 +51,7 @@ interface Baseline {
 }
 
 /**
- * In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians. `upgrades` are the
+ * In each run, Pulumi and then the baseline bootstrap and upgrade blank machines. Reports the medians. `upgrades` are the
  * paths of ascending k0s versions, which yield several upgrades from one bootstrap.
  */
 export async function benchLifecycle(kind: ClusterKind, runs: number, upgrades?: readonly string[]): Promise<Figure[]> {
@@ -76,14 +76,14 @@ export async function benchLifecycle(kind: ClusterKind, runs: number, upgrades?:
         const pulumiRuns: RunResult[] = [];
         const membership: MembershipTimings[] = [];
         for (let run = 0; run < runs; run += 1) {
-            if (baseline !== undefined)
-                baseline.runs.push(...(await onBlankMachines(cluster, () => measure(baseline.installer))));
             await withEngine(cli, {}, (engine) =>
                 onBlankMachines(cluster, async () => {
                     pulumiRuns.push(...(await measure(pulumiInstaller(cluster, engine))));
                     if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, newK0s));
                 }),
             );
+            if (baseline !== undefined)
+                baseline.runs.push(...(await onBlankMachines(cluster, () => measure(baseline.installer))));
         }
         const figures = lifecycleFigures(cluster.title, pulumiRuns, baseline);
         return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
