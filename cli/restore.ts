@@ -130,9 +130,9 @@ function listSteps({ plan }: RestorePreview): string[] {
 function listWarnings({ backup, plan }: RestorePreview): string[] {
     const { version } = plan;
     const { externalHost } = plan.settings;
-    const { host, files, k0s } = plan.target.inputs;
+    const { host, k0s } = plan.target.inputs;
     // Bundles are archives of container images. A backup may list them without containing them.
-    const missingBundles = backup.omittedBundles.filter((path) => !(path in files));
+    const missingBundles = backup.omittedBundles.map(({ path }) => path);
     const warnings = [
         ...plan.warnings,
         backup.mke && MKE_RESTORE_WARNING,

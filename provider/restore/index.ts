@@ -4,16 +4,19 @@
  */
 import { type Archive, readArchive } from "../adapters/backup/archive";
 import { restoredSettings } from "../adapters/backup/settings";
+import type { HostView } from "../adapters/host";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
 import { planRestore, type RestorePlan } from "../decide/backups/plan-restore";
+import { isProbed } from "../decide/backups/restore-hosts";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/recovery/restore";
 import { applyRestore, checkHosts } from "./apply";
 import { selectRestoredFiles } from "./files";
 import { type RestoreInputNode, resolveRestoreHosts } from "./hosts";
 import { refuseInvalidLocalSources } from "./sources";
+import { withStoredBundles } from "./stored-bundles";
 import { surveyHosts } from "./survey";
 
 const UNCHANGED = "Nothing was changed.";
@@ -58,21 +61,29 @@ async function restoreArchive(
         target.inputs,
         settings.config,
     );
-    const archive = { ...originalArchive, files: backupFiles };
+    let archive: Archive = { ...originalArchive, files: backupFiles };
     const hosts = { target: { ...target, inputs: { ...target.inputs, files: inputFiles } }, others };
     const staticFacts = { goneAddresses, k0sVersion, allowMke, flags: archive.flags, settings, keys };
     const { openHost, closeAll } = createHostPool();
+    let controllers: readonly HostView[] = [];
     const probeAndPlan = async (outcomeMessage: string): Promise<RestorePlan> => {
-        const plan =
-            refuseInvalidRequest(request, archive, settings.config) ??
-            planRestore({ ...(await surveyHosts(hosts, archive, requiredPaths, openHost)), ...staticFacts });
+        const invalid = refuseInvalidRequest(request, archive, settings.config);
+        if (invalid !== undefined) throw toRefusedError(invalid, outcomeMessage);
+        const survey = await surveyHosts(hosts, archive, requiredPaths, openHost);
+        controllers = [survey.target, ...survey.others]
+            .filter((node) => isProbed(node) && node.inputs.role !== "worker")
+            .map(({ inputs }) => openHost(inputs.host, inputs.connection));
+        const plan = planRestore({ ...survey, ...staticFacts });
         if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
         return plan;
     };
     try {
-        const plan = await probeAndPlan(UNCHANGED);
+        let plan = await probeAndPlan(UNCHANGED);
         const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
         if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
+        archive = await withStoredBundles(archive, controllers, plan.target.inputs);
+        // The target needs disk space for them too.
+        if (archive.bundles.length > originalArchive.bundles.length) plan = await probeAndPlan(UNCHANGED);
         await checkHosts(plan, archive, openHost);
         showPreview({ backup: archive.facts, plan });
         if (confirm !== undefined)

@@ -94,8 +94,9 @@ describe("image bundles in an upgrade", function () {
             const backups = world.sim.events.filter(({ values }) => values?.["NAME"] === "c1-before-upgrade");
             assert.deepEqual(
                 backups.map(({ values }) => [values?.["BUNDLES"], values?.["NEW_BUNDLES"]]),
-                [["include", createHash("sha256").update("new").digest("hex")]],
+                [["omit", createHash("sha256").update("new").digest("hex")]],
             );
+            assert.deepEqual(imagesOn("c1", "/var/lib/pulumi-mke/backups/bundles"), ["old"]);
             const uploads = world.sim.events.filter(({ detail, host }) => detail === "upload-finish" && host === "w1");
             assert.deepEqual(
                 uploads.map(({ values }) => values?.["TEMPORARY"]?.replace(/[^/]*$/, "")),
@@ -154,6 +155,20 @@ describe("image bundles in an upgrade", function () {
             await updateController(inputs);
             assert.deepEqual([...steps], expected);
         });
+
+    it("does not hash the new bundle again while the node is drained, unless it has changed", async () => {
+        const inputs = { ...(await start()), ...bundle("a.tar", "new") };
+        const waiting = `${IMAGES}/a.tar.pulumi-mke-next`;
+        const hashed: string[] = [];
+        world.sim.onEvent(({ host = "", detail, values }) => {
+            const isHashed = detail === "describe-files" && values?.["FILES"]?.includes(waiting) === true;
+            if (isHashed && world.sim.getHost(host).files.exists(waiting)) hashed.push(host);
+        });
+        await updateController(inputs);
+        world.sim.getHost("w1").files.write(waiting, "damaged");
+        await update("w1", inputs);
+        assert.deepEqual([imagesOn("c1"), imagesOn("w1"), [...new Set(hashed)]], [["new"], ["new"], ["w1"]]);
+    });
 
     it("keeps a bundle in the backup that the upgrade only renames", async () => {
         await updateController({ ...(await start()), ...bundle("b.tar", "old") });

@@ -31,7 +31,7 @@ function failing(after = 0): NonNullable<OperationFixtureOptions["helper"]> {
     return {
         backUp: async () => {
             if (made++ === after) throw noSpace;
-            return { path: "/b", size: 3, sha256: "ab", missingFiles: [] };
+            return { path: "/b", size: 3, sha256: "ab", missingFiles: [], bundles: [] };
         },
     };
 }
@@ -56,24 +56,25 @@ describe("the backups of an operation", () => {
     });
 
     it("say which of these files are not there", async () => {
-        const archive = { path: "/b", size: 3, sha256: "ab", missingFiles: ["/run/kms.sock"] };
+        const archive = { path: "/b", size: 3, sha256: "ab", missingFiles: ["/run/kms.sock"], bundles: [] };
         const world = buildOperation({ helper: { backUp: async () => archive } });
         await backUpBefore(world.operation, "remove");
         assert.ok(world.lines.some((line) => line.includes("omits /run/kms.sock")));
     });
 
-    it("omit image bundles around membership changes, but not before an upgrade or the last removal", async () => {
+    it("omit image bundles around membership changes, copy them before an upgrade, and include them before the last removal", async () => {
         const requests: string[] = [];
-        const backUp: Host["backUp"] = async ({ name, omitBundles }) => {
-            requests.push(`${name} ${omitBundles === true ? "without bundles" : "complete"}`);
-            return { path: "/b", size: 3, sha256: "ab", missingFiles: [] };
+        const backUp: Host["backUp"] = async ({ name, omitBundles, bundleDirectory }) => {
+            const omission = bundleDirectory === undefined ? "without bundles" : "beside its bundles";
+            requests.push(`${name} ${omitBundles === true ? omission : "complete"}`);
+            return { path: "/b", size: 3, sha256: "ab", missingFiles: [], bundles: [] };
         };
         for (const change of ["add", "remove", "upgrade", "destroy"] as const)
             await backUpBefore(buildOperation({ helper: { backUp } }).operation, change);
         assert.deepEqual(requests, [
             "c3-before-add without bundles",
             "c3-before-remove without bundles",
-            "c3-before-upgrade complete",
+            "c3-before-upgrade beside its bundles",
             "c3-before-remove complete",
         ]);
     });

@@ -2,11 +2,13 @@
  * Reads a local backup archive. It holds the output of `k0s backup`, plus the files that pulumi-mke adds in the
  * directory `pulumi-mke/` (backups.md, "Contents").
  */
+import { createHash } from "node:crypto";
 import type { ReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
 import { objectOrEmpty } from "../../model/raw-object";
+import type { StoredFile } from "../../model/recovery/backups";
 import type { BackupFacts, BackupManifest } from "../../model/recovery/restore";
 import { caFingerprint } from "../host/probe";
 import { parseServiceArgs } from "../k0s/unit-file";
@@ -56,6 +58,8 @@ export interface Archive {
      * address from that file. `names` are the addresses that the restored controller's certificates must cover.
      */
     repack(config: string, names: CertificateHosts): Readable;
+    /** Keeps the content of an omitted bundle until `close`. Returns undefined if its checksum differs. */
+    storeBundle(bundle: StoredFile, chunks: AsyncIterable<Buffer>): Promise<TarEntry | undefined>;
     close(): void;
 }
 
@@ -66,7 +70,11 @@ export async function readArchive(path: string, passphrase: string | undefined):
     try {
         file = (await open(path)).createReadStream({ highWaterMark: 1 << 18 });
         const entries = normalizeEntries(await extractEntries(file, passphrase, scratch));
-        return { ...parseArchive(entries, file.bytesRead), close: () => scratch.close() };
+        return {
+            ...parseArchive(entries, file.bytesRead),
+            storeBundle: (bundle, chunks) => storeBundle(scratch, bundle, chunks),
+            close: () => scratch.close(),
+        };
     } catch (cause) {
         scratch.close();
         if (cause instanceof LocalFileError) throw cause;
@@ -80,6 +88,22 @@ export async function readArchive(path: string, passphrase: string | undefined):
     } finally {
         file?.destroy();
     }
+}
+
+async function storeBundle(
+    scratch: ScratchFile,
+    { path, size, sha256 }: StoredFile,
+    chunks: AsyncIterable<Buffer>,
+): Promise<TarEntry | undefined> {
+    const { content, append } = scratch.allocate(size);
+    const hash = createHash("sha256");
+    for await (const chunk of chunks) {
+        hash.update(chunk);
+        append(chunk);
+    }
+    if (hash.digest("hex") !== sha256) return undefined;
+    const relativePath = path.slice(path.lastIndexOf("/images/") + 1);
+    return { path: relativePath, mode: 0o600, user: "root", group: "root", modified: new Date(), content };
 }
 
 function adviceFor(cause: unknown): string | undefined {
@@ -106,7 +130,7 @@ async function extractEntries(
     }
 }
 
-function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Archive, "close"> {
+function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Archive, "storeBundle" | "close"> {
     const byPath = new Map(entries.map((entry) => [entry.path, entry]));
     const contentOf = (path: string): Buffer => toBuffer(byPath.get(path)?.content);
     const missing = REQUIRED_PATHS.filter((path) => byPath.get(path)?.content === undefined);
@@ -139,8 +163,7 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
             sizes: { database: database.length, bundles: totalSize(bundles), upload: uploadSize },
             takenAt: byPath.get(SNAPSHOT_PATH)?.modified.getTime() ?? 0,
             k0sVersion: manifest?.k0sVersion ?? (k0sVersions.length === 1 ? k0sVersions[0] : undefined),
-            // A backup may omit image bundles for speed. This file lists each as `<sha256> <size> <mtime> <path>`.
-            omittedBundles: textOf("pulumi-mke/image-bundles").match(/(?<=^\S+ \S+ \S+ ).+$/gm) ?? [],
+            omittedBundles: parseBundleList(textOf("pulumi-mke/image-bundles")),
         },
         config,
         dynamicConfig,
@@ -166,6 +189,12 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
             return Readable.from(packTarGz(repackedEntries));
         },
     };
+}
+
+/** A backup may omit image bundles for speed. It then lists each as `<sha256> <size> <mtime> <path>`. */
+function parseBundleList(text: string): StoredFile[] {
+    const lines = [...text.matchAll(/^(\S+) (\S+) \S+ (.+)$/gm)];
+    return lines.map(([, sha256 = "", size, path = ""]) => ({ sha256, size: Number(size), path }));
 }
 
 function totalSize(entries: readonly TarEntry[]): number {

@@ -74,7 +74,7 @@ function noSpaceError(reason: string): LocalFileError {
     return new LocalFileError({
         stage: "reading the backup",
         what: `cannot unpack the backup in ${tmpdir()} on this machine: ${reason}`,
-        advice: "Free up space there, or set TMPDIR to another directory. No host was contacted.",
+        advice: "Free up space there, or set TMPDIR to another directory. No host was changed.",
     });
 }
 

@@ -1,3 +1,4 @@
+import type { StoredFile } from "../../model/recovery/backups";
 import type { BackupArchive, BackupRequest } from "./index";
 import { MARKER_PATH } from "./probe";
 import type { ScriptVariables } from "./script-protocol";
@@ -16,6 +17,7 @@ export function backupScriptVariables(request: BackupRequest, host: string): Scr
         FILES: joinLines(files, host),
         BUNDLES: omitBundles === true ? "omit" : "include",
         ...(request.newBundles && { NEW_BUNDLES: joinLines(request.newBundles, host) }),
+        ...(request.bundleDirectory !== undefined && { BUNDLE_DIRECTORY: request.bundleDirectory }),
         // The marker is the file that records which Pulumi resource owns the node.
         MARKER: MARKER_PATH,
         ...(manifest && { MANIFEST: JSON.stringify(manifest) }),
@@ -36,5 +38,16 @@ export function parseBackupOutput(output: string): BackupArchive | undefined {
     const [sha256 = ""] = valuesOf("sha256");
     const [size = ""] = valuesOf("size");
     if (!path.startsWith("/") || !/^[0-9a-f]{64}$/.test(sha256) || !/^\d+$/.test(size)) return undefined;
-    return { path, size: Number(size), sha256, missingFiles: valuesOf("without") };
+    return {
+        path,
+        size: Number(size),
+        sha256,
+        missingFiles: valuesOf("without"),
+        bundles: valuesOf("bundle").map(parseBundle),
+    };
+}
+
+function parseBundle(line: string): StoredFile {
+    const [sha256 = "", size, ...path] = line.split(" ");
+    return { sha256, size: Number(size), path: path.join(" ") };
 }

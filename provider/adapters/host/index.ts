@@ -4,6 +4,7 @@ import type { HostFacts, HostMarker } from "../../model/host";
 import type { Listener } from "../../model/checks/kubelet-start";
 import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/options/proxy";
+import type { StoredFile } from "../../model/recovery/backups";
 import type { BackupManifest } from "../../model/recovery/restore";
 import type { HostAssets, PathPermissions } from "./host-assets";
 import type { HostVolumes } from "./host-volumes";
@@ -263,6 +264,8 @@ export interface BackupRequest {
      * `omitBundles`, because a restore of the old version does not need them.
      */
     readonly newBundles?: readonly string[] | undefined;
+    /** Receives an uncompressed copy of each other bundle that `omitBundles` leaves out. */
+    readonly bundleDirectory?: string | undefined;
     /** The cluster's identity and k0s version, which the archive stores as `pulumi-mke/manifest.json`. */
     readonly manifest?: BackupManifest;
 }
@@ -274,12 +277,9 @@ export interface RestoreRequest {
     readonly archive: string;
 }
 
-export interface BackupArchive {
-    readonly path: string;
-    /** Bytes. */
-    readonly size: number;
-    /** Hexadecimal. */
-    readonly sha256: string;
+export interface BackupArchive extends StoredFile {
+    /** The copies in `bundleDirectory`. */
+    readonly bundles: readonly StoredFile[];
     /** The requested `files` that are missing on the host or are not regular files. */
     readonly missingFiles: readonly string[];
 }

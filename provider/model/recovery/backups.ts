@@ -15,10 +15,17 @@ export interface RunBackups {
     pendingImports?: (() => Promise<void>)[];
 }
 
-export interface StoredArchive {
+export interface StoredFile {
     readonly path: string;
+    /** Bytes. */
     readonly size: number;
+    /** Hexadecimal. */
     readonly sha256: string;
+}
+
+export interface StoredArchive extends StoredFile {
+    /** The image bundles that are stored beside the archive instead of in it. */
+    readonly bundles?: readonly StoredFile[];
     /** Absent if the archive is on the machine that runs Pulumi. */
     readonly host?: ArchiveHost;
 }

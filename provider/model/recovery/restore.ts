@@ -1,4 +1,5 @@
 import type { HostFacts } from "../host";
+import type { StoredFile } from "./backups";
 
 /**
  * A host's marker file (`/etc/pulumi-mke/node.json`) normally names the resource that owns it. During a restore it has
@@ -49,8 +50,8 @@ export interface BackupFacts {
     readonly sizes: Readonly<Record<"database" | "bundles" | "upload", number>>;
     /** True if the cluster ran MKE. */
     readonly mke: boolean;
-    /** Paths of the image bundles that the archive lists instead of containing them. */
-    readonly omittedBundles: readonly string[];
+    /** The image bundles that the archive lists instead of containing them. */
+    readonly omittedBundles: readonly StoredFile[];
 }
 
 /** The settings of the restored cluster: those of the backup, overridden by the inputs. */

@@ -313,13 +313,7 @@ async function installFile(operation: InstallContext, desiredFile: FileToWrite, 
     if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
     const stagingDirectory = partialUploadDirectory(inputs);
     const prefetchedPath = prefetchedBundlePath(desiredFile.path, inputs);
-    const previousPath = previousBundlePath(desiredFile.path);
-    const retiredPaths = [desiredFile.path, previousPath].map(retiredBundlePath);
-    const keptPaths = [nextBundlePath(desiredFile.path), previousPath, ...retiredPaths].filter((path) =>
-        isRecordedAs(operation, path, desiredFile.sha256),
-    );
-    const copies = await target.assets.statFiles([prefetchedPath, ...keptPaths], deadline);
-    const copy = copies.findLast(({ sha256 }) => sha256 === desiredFile.sha256);
+    const copy = await findCopyOfBundle(operation, desiredFile, deadline);
     if (copy === undefined) await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
     else {
         const { mode, user, group } = withExistingOwner(operation, desiredFile);
@@ -329,6 +323,27 @@ async function installFile(operation: InstallContext, desiredFile: FileToWrite, 
     const sizeAndMtime = copy?.sizeAndMtime ?? (await upload(operation, desiredFile, deadline));
     await target.assets.remove([prefetchedPath], [stagingDirectory], deadline);
     return sizeAndMtime;
+}
+
+async function findCopyOfBundle(
+    operation: InstallContext,
+    { path, sha256 }: DesiredFile,
+    deadline: Deadline,
+): Promise<Pick<FileFacts, "path" | "sizeAndMtime"> | undefined> {
+    const nextPath = nextBundlePath(path);
+    // The node is drained by now, so do not hash a bundle again that the probe has found unchanged.
+    if (isRecordedAs(operation, nextPath, sha256) && isUnchangedSinceWritten(operation, nextPath))
+        return { path: nextPath, sizeAndMtime: recordedFiles(operation)[nextPath]?.slice(sha256.length + 1) };
+    const previousPath = previousBundlePath(path);
+    const keptPaths = [nextPath, previousPath, retiredBundlePath(path), retiredBundlePath(previousPath)];
+    const copies = await operation.target.assets.statFiles(
+        [
+            prefetchedBundlePath(path, operation.inputs),
+            ...keptPaths.filter((kept) => isRecordedAs(operation, kept, sha256)),
+        ],
+        deadline,
+    );
+    return copies.findLast((copy) => copy.sha256 === sha256);
 }
 
 function upload(

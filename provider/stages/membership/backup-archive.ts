@@ -17,6 +17,8 @@ const STAGE = "backing up";
 
 /** Where a controller stores backups. Neither `k0s reset` nor the cleanup after it removes this directory. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
+/** Holds the image bundles of the backups before upgrades, each as `<sha256>.tar`. */
+export const BUNDLE_DIRECTORY = `${BACKUP_DIRECTORY}/bundles`;
 /** How many archives are kept in `BACKUP_DIRECTORY`, besides the first of the current Pulumi run (safety.md 23). */
 const BACKUPS_KEPT = 5;
 
@@ -52,9 +54,14 @@ export async function backUpOnHelper(
     deadline: Deadline,
 ): Promise<HostedArchive> {
     const { backups, cluster } = operation;
-    const retention = { keep: BACKUPS_KEPT, protectedArchive: backups.firstArchive?.path };
-    const { path, size, sha256 } = await createArchive(operation, trigger, retention, deadline);
-    const archive = { path, size, sha256, host: cluster.helperController };
+    const retention = {
+        keep: BACKUPS_KEPT,
+        protectedArchive: backups.firstArchive?.path,
+        // Compressing the bundles would delay the upgrade.
+        bundleDirectory: trigger.change === "upgrade" ? BUNDLE_DIRECTORY : undefined,
+    };
+    const { path, size, sha256, bundles } = await createArchive(operation, trigger, retention, deadline);
+    const archive = { path, size, sha256, bundles, host: cluster.helperController };
     backups.firstArchive ??= archive;
     return archive;
 }
@@ -102,7 +109,7 @@ export async function backUpToDirectory(
 async function createArchive(
     { cluster, log, nodeName }: BackupOperation,
     { when, change, newBundles }: BackupTrigger,
-    retention: Pick<BackupRequest, "keep" | "protectedArchive">,
+    retention: Pick<BackupRequest, "keep" | "protectedArchive" | "bundleDirectory">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helperController, helperControllerFacts, config } = cluster;
@@ -115,7 +122,7 @@ async function createArchive(
             name: `${nodeName}-${when}-${fileNamePart(change)}`,
             ...retention,
             files: await listReferencedPaths(helperController, config, helperControllerFacts.dataDir, deadline),
-            omitBundles: isMembershipChange(change),
+            omitBundles: isMembershipChange(change) || retention.bundleDirectory !== undefined,
             newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },

@@ -47,10 +47,15 @@ async function copyArchiveToHelper(
     { cluster, log }: Operation,
     deadline: Deadline,
 ): Promise<void> {
-    const { host, path, size, sha256 } = archive;
-    if (!(await host.exists(path, deadline.within(REACH_TIMEOUT_MS)))) throw new Error("it no longer exists");
-    const { content } = await host.openFile(path, deadline);
-    const file = { path, mode: 0o600, user: "0", group: "0", isNew: true };
-    await cluster.helperController.putFile(file, content, { size, sha256 }, deadline).finally(() => content.destroy());
+    const { host, bundles = [] } = archive;
+    if (!(await host.exists(archive.path, deadline.within(REACH_TIMEOUT_MS)))) throw new Error("it no longer exists");
+    // The archive comes last, so that a helper that has it has its bundles too.
+    for (const { path, size, sha256 } of [...bundles, archive]) {
+        const { content } = await host.openFile(path, deadline);
+        const file = { path, mode: 0o600, user: "0", group: "0", isNew: path === archive.path };
+        await cluster.helperController
+            .putFile(file, content, { size, sha256 }, deadline)
+            .finally(() => content.destroy());
+    }
     log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helperController })}`);
 }

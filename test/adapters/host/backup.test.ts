@@ -15,6 +15,7 @@ const VALUES = {
     FILES: "",
     BUNDLES: "omit",
     NEW_BUNDLES: "",
+    BUNDLE_DIRECTORY: "",
     MARKER: "/run/marker",
 };
 
@@ -63,6 +64,7 @@ describeWithBothToolsets("the backup script", () => {
             size: archive?.size,
             sha256: archive?.sha256,
             missingFiles: [],
+            bundles: [],
             measured,
         });
         const files = content.filter((entry) => !entry.endsWith("/"));
@@ -245,17 +247,33 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
             assert.deepEqual(archived("2 999"), ["1", "2", "3", "layers", ...onHost]);
         });
 
+        it("copies the old bundles beside the archive, where overwriting the originals does not reach them", () => {
+            const marker = JSON.stringify({ files: { [`${IMAGES}/new`]: `${KNOWN} 2 1000` } });
+            const prepare = `${WITH_BUNDLE}echo '${marker}' >/run/marker; echo 1 >${IMAGES}/new; touch -d @1000 ${IMAGES}/new`;
+            const copies = `${DIRECTORY}/bundles`;
+            const { seen, archive } = backUp(
+                { NEW_BUNDLES: KNOWN, BUNDLE_DIRECTORY: copies },
+                prepare,
+                `echo other >'${BUNDLE}'; ${BUNDLES}; ${RECORD}; cat ${copies}/*; stat -c %a ${copies} ${copies}/*`,
+            );
+            const record = `${SUM} 7 1000 ${BUNDLE}`;
+            assert.deepEqual(seen, ["pulumi-mke/image-bundles", "images/", record, "layers", "700", "600"]);
+            assert.deepEqual(archive?.bundles, [{ sha256: SUM, size: 7, path: `${copies}/${SUM}.tar` }]);
+        });
+
         it("needs no free space for bundles that it omits", () => {
             const prepare = `${WITH_BUNDLE}mount -t tmpfs -o size=20m tmpfs ${DIRECTORY}; head -c 9000000 /dev/zero >'${BUNDLE}'`;
             assert.equal(backUp({}, prepare, ":").exitCode, 0);
-            assert.match(backUp({ BUNDLES: "include" }, prepare, ":").stderr, /has 20 MiB of free space/);
+            for (const values of [{ BUNDLES: "include" }, { BUNDLE_DIRECTORY: `${DIRECTORY}/bundles` }])
+                assert.match(backUp(values, prepare, ":").stderr, /has 20 MiB of free space/);
         });
 
         it("includes them on request, and if the host cannot create a mount namespace", () => {
             const complete = ["images/", "images/air gap.tar"];
             assert.deepEqual(backUp({ BUNDLES: "include" }, WITH_BUNDLE, BUNDLES).seen, complete);
             const denied = "printf '#!/bin/sh\\nexit 1\\n' >/run/fake/unshare; chmod +x /run/fake/unshare";
-            assert.deepEqual(backUp({}, WITH_BUNDLE + denied, BUNDLES).seen, complete);
+            for (const values of [{}, { BUNDLE_DIRECTORY: `${DIRECTORY}/bundles` }])
+                assert.deepEqual(backUp(values, WITH_BUNDLE + denied, BUNDLES).seen, complete);
         });
     });
 

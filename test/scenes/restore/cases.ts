@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { BUNDLE_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
@@ -104,6 +105,32 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await recovery.restore(attempt);
         },
     },
+    ...(["intact", "damaged", "gone"] as const).map((fate) => ({
+        title: `looks on the other controllers for the bundle of an upgrade's backup, which is ${fate} @long`,
+        async play(site: BootstrapFixture, recovery: Recovery) {
+            const { sim } = site;
+            const [from, to] = [K0S_VERSION, "v1.36.4+k0s.0"];
+            for (const version of [from, to]) {
+                publishRelease(sim, version);
+                await site.up(["c1"], { upgrade: "in-place", k0s: { version }, files: bundleOf(version) });
+            }
+            recovery.fetchBackup();
+            const c1 = sim.getHost("c1");
+            const [copy] = c1.files.list(BUNDLE_DIRECTORY);
+            if (fate === "damaged") c1.files.write(`${BUNDLE_DIRECTORY}/${copy}`, to);
+            if (fate === "gone") c1.powerOff();
+            else c1.stopService();
+            await site.wait();
+
+            const gone = fate === "gone" ? ["c1"] : [];
+            const warnings = await recovery.restore({ hosts: ["c1"], on: "c4", gone });
+
+            assert.deepEqual(
+                [sim.getHost("c4").files.text(`${IMAGES}/bundle.tar`), warnings.includes(`omits ${IMAGES}/bundle.tar`)],
+                fate === "intact" ? [from, false] : [undefined, true],
+            );
+        },
+    })),
     {
         title: "undoes a patch upgrade, and reverts the worker's k0s in place @long",
         async play(site, recovery) {

@@ -43,7 +43,9 @@ export class Recovery {
     /** Copies the latest automatic backup of a controller to this machine. */
     fetchBackup(name = "c1"): void {
         const { files } = this.site.sim.getHost(name);
-        const latest = files.list(BACKUP_DIRECTORY).at(-1) ?? assert.fail(`${name} has no backup`);
+        const latest =
+            files.list(BACKUP_DIRECTORY).findLast((file) => file.endsWith(".tar.gz")) ??
+            assert.fail(`${name} has no backup`);
         writeFileSync(this.archive, files.read(`${BACKUP_DIRECTORY}/${latest}`) ?? "");
     }
 
@@ -72,8 +74,8 @@ export class Recovery {
         });
         const request = { nodes, from: this.archive, passphrase: undefined, k0sBinary, confirm: sim.cluster.id };
         let warnings = "";
-        await restore({ ...request, on: addressOf(on), gone: gone.map(addressOf) }, ({ plan }) => {
-            warnings = plan.warnings.join("\n");
+        await restore({ ...request, on: addressOf(on), gone: gone.map(addressOf) }, ({ plan, backup }) => {
+            warnings = [...plan.warnings, ...backup.omittedBundles.map(({ path }) => `omits ${path}`)].join("\n");
         });
         return warnings;
     }

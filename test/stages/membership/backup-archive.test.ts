@@ -38,7 +38,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
     ): OperationFixture {
         const sha256 = createHash("sha256").update(content).digest("hex");
         const helper: Partial<Host> = {
-            backUp: async () => ({ path: OUTGOING, size, sha256, missingFiles: [] }),
+            backUp: async () => ({ path: OUTGOING, size, sha256, missingFiles: [], bundles: [] }),
             openFile: async () => ({ size: content.length, content: sent() }),
         };
         return buildOperation({
@@ -84,7 +84,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const sha256 = createHash("sha256").update(planted).digest("hex");
         const given = world({ passphrase: PASSPHRASE });
         const { helperController } = given.operation.cluster;
-        const archive = { path: OUTGOING, size: planted.length, sha256, missingFiles: [] };
+        const archive = { path: OUTGOING, size: planted.length, sha256, missingFiles: [], bundles: [] };
         Object.assign(helperController, {
             backUp: async () => archive,
             openFile: async () => ({ size: planted.length, content: Readable.from([planted]) }),

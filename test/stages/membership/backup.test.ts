@@ -38,7 +38,13 @@ class Run {
                 backUp: async ({ name, protectedArchive }) => {
                     this.taken.push(name);
                     this.spared.push(protectedArchive);
-                    return { path: `/backups/${name}`, size: CONTENT.length, sha256: SHA256, missingFiles: [] };
+                    return {
+                        path: `/backups/${name}`,
+                        size: CONTENT.length,
+                        sha256: SHA256,
+                        missingFiles: [],
+                        bundles: [],
+                    };
                 },
                 exists: async () => true,
                 sha256: async () => SHA256,
@@ -149,6 +155,17 @@ describe("the first backup of a run", () => {
         await backUpAfter(removal, "remove");
         assert.deepEqual(copies, [[{ path: FIRST, mode: 0o600, user: "0", group: "0", isNew: true }, CONTENT, SHA256]]);
         assert.deepEqual(run.spared, [undefined, FIRST, FIRST]);
+    });
+
+    it("takes its image bundles along, ahead of the archive", async () => {
+        const run = new Run();
+        const stored = (path: string) => ({ path, size: CONTENT.length, sha256: SHA256 });
+        const archive = { ...stored("/backups/first"), missingFiles: [], bundles: [stored("/backups/bundles/a.tar")] };
+        await backUpBefore(run.operation({ helper: { backUp: async () => archive } }), "upgrade");
+        const copies: string[] = [];
+        const putFile: Host["putFile"] = async ({ path }) => String(copies.push(path));
+        await backUpBefore(run.operation({ helper: { sha256: async () => undefined, putFile } }), "remove");
+        assert.deepEqual(copies, ["/backups/bundles/a.tar", "/backups/first"]);
     });
 
     it("does not block a removal if its controller is unreachable; the removal's backup takes its place", async () => {

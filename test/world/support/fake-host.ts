@@ -77,6 +77,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
             size: 3,
             sha256: "ab",
             missingFiles: [],
+            bundles: [],
         }),
         restore: noop,
         fence: async () => undefined,

@@ -4,8 +4,10 @@
 #      SPARE (path of an archive that stays in addition to those),
 #      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files),
 #      NEW_BUNDLES (optional; checksums of bundles to leave out in any case, one a line),
+#      BUNDLE_DIRECTORY (optional; receives a copy `<sha256>.tar` of each other bundle that `omit` leaves out),
 #      MANIFEST (optional; the content of pulumi-mke/manifest.json)
-# out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
+# out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, `without <path>` for each of FILES that is no file here,
+#      and `bundle <sha256> <bytes> <path>` for each copy in BUNDLE_DIRECTORY
 #
 # The archive is that of `k0s backup`, so `k0s restore` accepts it. The files that k0s omits are prepended under pulumi-mke/,
 # which it ignores. The archive gets its final name only when complete, and the next backup removes what a killed one left. k0s's
@@ -37,14 +39,17 @@ without_bundles() {
         exec "$@"' sh "$work/visible" "$images" "$@"
 }
 
+is_new_bundle() {
+    printf '%s\n' "${NEW_BUNDLES:-}" | grep -q -x -F "${1:-unknown}"
+}
+
 # Creates a placeholder for each entry that is not known to be one of NEW_BUNDLES.
 keep_old_bundles() {
     for bundle in "$images"/* "$images"/.[!.]* "$images"/..?*; do
         if [ -d "$bundle" ]; then
             mkdir "$work/visible/${bundle##*/}" || return 1
         elif [ -e "$bundle" ]; then
-            sum=$(known_checksum "$bundle")
-            printf '%s\n' "$NEW_BUNDLES" | grep -q -x -F "${sum:-unknown}" || touch "$work/visible/${bundle##*/}" || return 1
+            is_new_bundle "$(known_checksum "$bundle")" || touch "$work/visible/${bundle##*/}" || return 1
         fi
     done
 }
@@ -77,10 +82,21 @@ record_bundles() {
         entry="$(stat -L -c '%s %Y' "$bundle") $bundle"
         sum=$(known_checksum "$bundle")
         [ -n "$sum" ] || sum=$(sha256_of "$bundle")
-        printf '%s %s\n' "$sum" "$entry"
+        is_new_bundle "$sum" || printf '%s %s\n' "$sum" "$entry"
     done >"$record"
     cp "$record" "$work/image-bundles"
     mv "$work/image-bundles" "$DIRECTORY/.image-bundles"
+}
+
+# Copying takes a fraction of the time of compressing. A hard link would share a later overwrite of the bundle.
+copy_bundles() {
+    while read -r sum size _ bundle; do
+        mkdir -p "$BUNDLE_DIRECTORY"
+        cat "$bundle" >"$work/bundle"
+        sync "$work/bundle" 2>/dev/null || sync
+        mv -f "$work/bundle" "$BUNDLE_DIRECTORY/$sum.tar"
+        printf 'bundle %s %s %s\n' "$sum" "$size" "$BUNDLE_DIRECTORY/$sum.tar"
+    done <"$work/tree/pulumi-mke/image-bundles"
 }
 
 # What the snapshot, the archive and its compressed form may take together, in KiB.
@@ -88,7 +104,7 @@ space_needed() {
     database=$(stat -c %s "$DATA_DIR/etcd/member/snap/db" 2>/dev/null) || database=0
     set --
     for part in pki manifests images helmhome; do
-        [ "$part" != images ] || [ -z "$omits_all_bundles" ] || continue
+        [ "$part" != images ] || [ -z "$omits_all_bundles" ] || [ -n "${BUNDLE_DIRECTORY:-}" ] || continue
         [ ! -d "$DATA_DIR/$part" ] || set -- "$@" "$DATA_DIR/$part"
     done
     rest=0
@@ -214,6 +230,7 @@ take_files
 pack_tree
 run_k0s
 require_whole
+[ -z "$omits_all_bundles" ] || [ -z "${BUNDLE_DIRECTORY:-}" ] || copy_bundles
 if [ "$KEEP" -eq 0 ]; then
     final=$DIRECTORY/.outgoing-$$
 else

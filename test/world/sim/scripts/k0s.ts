@@ -10,7 +10,7 @@ import type { SimHost } from "../model/host";
 import { k0sVersionAt, pathsIn, requireK0sBinary } from "./files";
 import { type ScriptArguments, ScriptFailure, type ScriptHandlers } from "./handler";
 import { kubeletRootDirOf, preserveFiles } from "./preserve";
-import { createArchive } from "./restore";
+import { listOldBundles, createArchive } from "./restore";
 import { K0S_USERS } from "./service";
 
 /** Every `k0s reset` prints this line on stderr. */
@@ -33,7 +33,8 @@ export const K0S_SCRIPTS = {
 
     /** Keeps the newest `KEEP` archives and the archive `SPARE`. With a `KEEP` of 0, the archive is only for download. */
     async backup(host, args) {
-        const content = createArchive(await requireHealthyController(host, args), args);
+        const daemon = await requireHealthyController(host, args);
+        const content = createArchive(daemon, args);
         const { files } = host;
         const directory = args.get("DIRECTORY");
         const keep = Number(args.get("KEEP"));
@@ -48,6 +49,12 @@ export const K0S_SCRIPTS = {
         for (const path of expired) if (path !== args.get("SPARE")) files.remove(path);
         const missing = args.lines("FILES").filter((path) => !files.isFile(path));
         const summary = [`archive ${archive}`, `size ${content.length}`, `sha256 ${sha256Hex(content)}`];
+        const bundleDirectory = args.all["BUNDLE_DIRECTORY"];
+        for (const bundle of bundleDirectory === undefined ? [] : listOldBundles(daemon, args)) {
+            const path = `${bundleDirectory}/${bundle.sha256}.tar`;
+            files.write(path, bundle.content, 0o600);
+            summary.push(`bundle ${bundle.sha256} ${bundle.content.length} ${path}`);
+        }
         return [...missing.map((path) => `without ${path}`), ...summary];
     },
 

@@ -19,6 +19,14 @@ const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 /** The Kubernetes objects stay in memory. This archive entry refers to them as `<etcd cluster ID> <index in cluster.backups>`. */
 const OBJECTS_REFERENCE_PATH = "manifests/simulation";
 
+/** The image bundles on the host, except those for an upcoming upgrade. */
+export function listOldBundles({ host: { files }, config }: ControllerDaemon, args: ScriptArguments) {
+    return filesBelow(files, `${config.dataDir}/images`)
+        .map((path) => ({ path, content: files.read(path) ?? Buffer.alloc(0) }))
+        .map((bundle) => ({ ...bundle, sha256: sha256Hex(bundle.content) }))
+        .filter(({ sha256 }) => args.all["NEW_BUNDLES"]?.includes(sha256) !== true);
+}
+
 /** Creates a backup archive with the same layout as a real one. */
 export function createArchive(daemon: ControllerDaemon, args: ScriptArguments): Buffer {
     const { host, cluster, config, unit } = daemon;
@@ -29,11 +37,12 @@ export function createArchive(daemon: ControllerDaemon, args: ScriptArguments): 
     };
     const copiedEntry = (path: string, sourcePath: string) => entry(path, files.read(sourcePath), sourcePath);
 
-    const bundles = filesBelow(files, `${config.dataDir}/images`);
+    const bundles = listOldBundles(daemon, args);
     const omitsBundles = args.get("BUNDLES") === "omit";
-    const omittedBundleLines = omitsBundles ? bundles.map((path) => `0 0 0 ${path}`) : [];
-    const isNewBundle = (path: string) => args.all["NEW_BUNDLES"]?.includes(sha256Hex(files.read(path) ?? "")) === true;
-    const includedBundles = omitsBundles ? [] : bundles.filter((path) => !isNewBundle(path));
+    const omittedBundleLines = omitsBundles
+        ? bundles.map(({ path, content, sha256 }) => `${sha256} ${content.length} 0 ${path}`)
+        : [];
+    const includedBundles = omitsBundles ? [] : bundles.map(({ path }) => path);
     const dataFiles = [...filesBelow(files, `${config.dataDir}/pki`), ...includedBundles];
     const referencedFiles = args.lines("FILES").filter((path) => files.isFile(path));
 
