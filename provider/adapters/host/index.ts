@@ -10,6 +10,7 @@ import type { HostAssets, PathPermissions } from "./host-assets";
 import type { HostVolumes } from "./host-volumes";
 import type { MachineIdentity } from "./machine-guard";
 import type { ResetReport } from "./reset-report";
+import type { ExpectedContent } from "./root-shell";
 
 /**
  * Read-only access to one host over SSH. Commands are POSIX sh scripts from `scripts/`, run as root. Each is sent on
@@ -182,11 +183,6 @@ export interface Host extends HostView {
     reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult>;
     /** Removes the leftovers of k0s and pulumi-mke, with the same precautions as `reset`. */
     cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpResult>;
-}
-
-export interface ExpectedContent {
-    readonly size?: number;
-    readonly sha256?: string;
 }
 
 /**

@@ -7,7 +7,6 @@ import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { AbortPromise, StreamTail, type ExitStatus, type RemoteCommand } from "../ssh/remote-command";
 import { buildCommandLine, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
-import type { ExpectedContent } from "./index";
 import type { ScriptStream } from "./relay";
 import { diagnoseRootFailure } from "./root-failure";
 import {
@@ -20,6 +19,11 @@ import {
     type ScriptVariables,
 } from "./script-protocol";
 import { buildScriptBody } from "./scripts";
+
+export interface ExpectedContent {
+    readonly size?: number;
+    readonly sha256?: string;
+}
 
 /** No script prints this much, so more output indicates a broken host. */
 const MAX_OUTPUT_BYTES = 16 * 1024 * 1024;

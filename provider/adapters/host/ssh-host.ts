@@ -17,7 +17,6 @@ import {
     COMMAND_LOCK_PATH,
     type CommandResult,
     type DirsToEmpty,
-    type ExpectedContent,
     type Host,
     type InstallDirs,
     type PortRule,
@@ -26,6 +25,7 @@ import {
     type ServiceAction,
     type TokenRequest,
 } from "./index";
+import type { ExpectedContent } from "./root-shell";
 import { parseJoinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine-guard";
 import type { PathPermissions } from "./host-assets";
