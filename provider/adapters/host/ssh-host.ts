@@ -25,13 +25,12 @@ import {
     type ServiceAction,
     type TokenRequest,
 } from "./index";
-import type { ExpectedContent } from "./root-shell";
 import { parseJoinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine-guard";
 import type { PathPermissions } from "./host-assets";
 import type { ScriptVariables } from "./script-protocol";
 import { isResetBlocked, type ResetReport, extractResetReport } from "./reset-report";
-import type { RootShell } from "./root-shell";
+import type { ExpectedContent, RootShell } from "./root-shell";
 import { SshHostAssets } from "./ssh-host-assets";
 import { SshHostView } from "./ssh-host-view";
 import {

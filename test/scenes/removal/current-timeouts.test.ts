@@ -30,7 +30,7 @@ function holdLock({ sim }: Scene, { stale = false } = {}): void {
             renewTime: now,
         },
     });
-    if (!stale) sim.world.clock.after(200, () => void store.delete(RESOURCES.leases, LOCK, "kube-system"));
+    if (!stale) sim.world.clock.after(200, () => store.delete(RESOURCES.leases, LOCK, "kube-system"));
 }
 
 const droppedScenes = [true, false].map((plain): SceneCase => ({
