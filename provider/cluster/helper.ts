@@ -96,7 +96,11 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
-    // 6. The controllers in the stack's state.
+    // 6. Step 2 again, because the target may have been starting then.
+    const lateCandidates = search.hasOtherMembers ? await request.discoverControllers?.(deadline, () => undefined) : [];
+    const late = await tryCandidates(lateCandidates ?? []);
+    if (late !== undefined) return late;
+    // 7. The controllers in the stack's state.
     const { candidates = [], stack } = (await request.readPreviousControllers?.()) ?? {};
     const previous = await tryCandidates(candidates, []);
     if (previous !== undefined) return previous;
@@ -142,6 +146,8 @@ interface HelperSearch {
      * skipped candidates, so both have the same type.
      */
     targetState?: SkippedCandidate;
+    /** The target serves its cluster, and its etcd lists further members. */
+    hasOtherMembers?: boolean;
     readonly stack?: PreviousControllers["stack"] | undefined;
 }
 
@@ -261,6 +267,7 @@ async function connectViaTargetIfAlone(
         const { members } = await connection.etcd.members();
         if (members.length === 1 && (await areAllRecordedAsRemoved(request, connection, members, otherControllers)))
             return connection;
+        search.hasOtherMembers = members.length > 1;
     } catch (error) {
         connection.close();
         throw error;

@@ -464,6 +464,20 @@ describe("finding a helper controller", () => {
         assert.deepEqual(opened, ["10.0.0.1", "10.0.0.6"]);
     });
 
+    it("discovers controllers through a target that starts to serve during the search", async () => {
+        const answers = [[], [address(2)]];
+        const found = await connect(
+            { "10.0.0.1": {}, "10.0.0.2": {} },
+            {
+                candidates: [address(1)],
+                target: "10.0.0.1",
+                targetAsHelper: address(1),
+                discoverControllers: async () => answers.shift() ?? [],
+            },
+        );
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
+    });
+
     it("returns the helper's k0s.yaml with its effective ports and addresses", async () => {
         const files = {
             "/run/k0s/k0s.yaml": stringify({
