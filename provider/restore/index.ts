@@ -4,20 +4,18 @@
  */
 import { type Archive, readArchive } from "../adapters/backup/archive";
 import { restoredSettings } from "../adapters/backup/settings";
-import type { HostView } from "../adapters/host";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
 import { planRestore, type RestorePlan } from "../decide/backups/plan-restore";
-import { isProbed } from "../decide/backups/restore-hosts";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/recovery/restore";
 import { applyRestore, checkHosts } from "./apply";
 import { selectRestoredFiles } from "./files";
 import { type RestoreInputNode, resolveRestoreHosts } from "./hosts";
 import { refuseInvalidLocalSources } from "./sources";
-import { withStoredBundles } from "./stored-bundles";
-import { surveyHosts } from "./survey";
+import { downloadBundles, findStoredBundles } from "./stored-bundles";
+import { type Survey, surveyHosts } from "./survey";
 
 const UNCHANGED = "Nothing was changed.";
 
@@ -49,45 +47,46 @@ export async function restore(request: RestoreRequest, showPreview: (preview: Re
 }
 
 async function restoreArchive(
-    originalArchive: Archive,
+    archive: Archive,
     request: RestoreRequest,
     showPreview: (preview: RestorePreview) => void,
 ): Promise<void> {
     const { gone: goneAddresses, k0sVersion, allowMke, confirm } = request;
-    const { target, others } = resolveRestoreHosts(request.nodes, request.on, originalArchive, request.k0sBinary);
-    const settings = restoredSettings(originalArchive, target.inputs);
+    const { target, others } = resolveRestoreHosts(request.nodes, request.on, archive, request.k0sBinary);
+    const settings = restoredSettings(archive, target.inputs);
     const { backupFiles, inputFiles, requiredPaths, keys } = await selectRestoredFiles(
-        originalArchive,
+        archive,
         target.inputs,
         settings.config,
     );
-    let archive: Archive = { ...originalArchive, files: backupFiles };
+    const invalid = refuseInvalidRequest(request, archive, settings.config);
+    if (invalid !== undefined) throw toRefusedError(invalid, UNCHANGED);
     const hosts = { target: { ...target, inputs: { ...target.inputs, files: inputFiles } }, others };
     const staticFacts = { goneAddresses, k0sVersion, allowMke, flags: archive.flags, settings, keys };
     const { openHost, closeAll } = createHostPool();
-    let controllers: readonly HostView[] = [];
-    const probeAndPlan = async (outcomeMessage: string): Promise<RestorePlan> => {
-        const invalid = refuseInvalidRequest(request, archive, settings.config);
-        if (invalid !== undefined) throw toRefusedError(invalid, outcomeMessage);
-        const survey = await surveyHosts(hosts, archive, requiredPaths, openHost);
-        controllers = [survey.target, ...survey.others]
-            .filter((node) => isProbed(node) && node.inputs.role !== "worker")
-            .map(({ inputs }) => openHost(inputs.host, inputs.connection));
-        const plan = planRestore({ ...survey, ...staticFacts });
+    const probe = (): Promise<Survey> => surveyHosts(hosts, archive, requiredPaths, openHost);
+    const planFor = (survey: Survey, backup: BackupFacts, outcomeMessage: string): RestorePlan => {
+        const plan = planRestore({ ...survey, ...staticFacts, backup });
         if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
         return plan;
     };
     try {
-        let plan = await probeAndPlan(UNCHANGED);
-        const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
+        const survey = await probe();
+        const refusal = await refuseInvalidLocalSources(
+            planFor(survey, archive.facts, UNCHANGED),
+            request.k0sBinary !== undefined,
+        );
         if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
-        archive = await withStoredBundles(archive, controllers, plan.target.inputs);
-        // The target needs disk space for them too.
-        if (archive.bundles.length > originalArchive.bundles.length) plan = await probeAndPlan(UNCHANGED);
-        await checkHosts(plan, archive, openHost);
-        showPreview({ backup: archive.facts, plan });
-        if (confirm !== undefined)
-            await applyRestore(plan, () => probeAndPlan("The restore has not finished."), archive, openHost);
+        const { backup, copies } = await findStoredBundles(survey, openHost);
+        // The target needs disk space for the copies too.
+        const plan = planFor(survey, backup, UNCHANGED);
+        await checkHosts(plan, { ...archive, files: backupFiles }, openHost);
+        showPreview({ backup, plan });
+        if (confirm === undefined) return;
+        const bundles = [...archive.bundles, ...(await downloadBundles(archive, copies, plan))];
+        const replan = async (): Promise<RestorePlan> =>
+            planFor(await probe(), backup, "The restore has not finished.");
+        await applyRestore(plan, replan, { ...archive, files: backupFiles, bundles }, openHost);
     } finally {
         closeAll();
     }

@@ -30,6 +30,8 @@ const PARALLEL_HOSTS = 64;
 /** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
 const QUORUM_TIMEOUT_MS = 10_000;
 
+export type Survey = Pick<RestoreSituation, "backup" | "target" | "others" | "listeningAddresses" | "requiredFiles">;
+
 /**
  * Inspects the target, which is the host that receives the backup, and the other hosts of the hosts file. Only the
  * target must be reachable over SSH. `requiredFiles` lists paths to look for on the target.
@@ -39,7 +41,7 @@ export async function surveyHosts(
     archive: Archive,
     requiredFiles: readonly string[],
     openHost: HostOpener,
-): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listeningAddresses" | "requiredFiles">> {
+): Promise<Survey> {
     const backup = archive.facts;
     const queue = new Queue(PARALLEL_HOSTS);
     const queueSurvey = (listed: ResolvedHost): Promise<SurveyedNode> =>

@@ -94,7 +94,7 @@ describe("image bundles in an upgrade", function () {
             const backups = world.sim.events.filter(({ values }) => values?.["NAME"] === "c1-before-upgrade");
             assert.deepEqual(
                 backups.map(({ values }) => [values?.["BUNDLES"], values?.["NEW_BUNDLES"]]),
-                [["omit", createHash("sha256").update("new").digest("hex")]],
+                [["copy", createHash("sha256").update("new").digest("hex")]],
             );
             assert.deepEqual(imagesOn("c1", "/var/lib/pulumi-mke/backups/bundles"), ["old"]);
             const uploads = world.sim.events.filter(({ detail, host }) => detail === "upload-finish" && host === "w1");

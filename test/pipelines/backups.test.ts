@@ -64,18 +64,17 @@ describe("the backups of an operation", () => {
 
     it("omit image bundles around membership changes, copy them before an upgrade, and include them before the last removal", async () => {
         const requests: string[] = [];
-        const backUp: Host["backUp"] = async ({ name, omitBundles, bundleDirectory }) => {
-            const omission = bundleDirectory === undefined ? "without bundles" : "beside its bundles";
-            requests.push(`${name} ${omitBundles === true ? omission : "complete"}`);
+        const backUp: Host["backUp"] = async ({ name, bundles }) => {
+            requests.push(`${name} ${bundles}`);
             return { path: "/b", size: 3, sha256: "ab", missingFiles: [], bundles: [] };
         };
         for (const change of ["add", "remove", "upgrade", "destroy"] as const)
             await backUpBefore(buildOperation({ helper: { backUp } }).operation, change);
         assert.deepEqual(requests, [
-            "c3-before-add without bundles",
-            "c3-before-remove without bundles",
-            "c3-before-upgrade beside its bundles",
-            "c3-before-remove complete",
+            "c3-before-add omit",
+            "c3-before-remove omit",
+            "c3-before-upgrade copy",
+            "c3-before-remove include",
         ]);
     });
 

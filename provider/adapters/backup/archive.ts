@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { ReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
+import { ConnectionError, InputError, LocalFileError, reasonOf } from "../../basics/errors";
 import { objectOrEmpty } from "../../model/raw-object";
 import type { StoredFile } from "../../model/recovery/backups";
 import type { BackupFacts, BackupManifest } from "../../model/recovery/restore";
@@ -58,8 +58,8 @@ export interface Archive {
      * address from that file. `names` are the addresses that the restored controller's certificates must cover.
      */
     repack(config: string, names: CertificateHosts): Readable;
-    /** Keeps the content of an omitted bundle until `close`. Returns undefined if its checksum differs. */
-    storeBundle(bundle: StoredFile, chunks: AsyncIterable<Buffer>): Promise<TarEntry | undefined>;
+    /** Keeps the content of an omitted bundle until `close`. Fails if its checksum differs. */
+    storeBundle(bundle: StoredFile, chunks: AsyncIterable<Buffer>): Promise<TarEntry>;
     close(): void;
 }
 
@@ -94,16 +94,21 @@ async function storeBundle(
     scratch: ScratchFile,
     { path, size, sha256 }: StoredFile,
     chunks: AsyncIterable<Buffer>,
-): Promise<TarEntry | undefined> {
+): Promise<TarEntry> {
     const { content, append } = scratch.allocate(size);
     const hash = createHash("sha256");
     for await (const chunk of chunks) {
         hash.update(chunk);
         append(chunk);
     }
-    if (hash.digest("hex") !== sha256) return undefined;
+    if (hash.digest("hex") !== sha256)
+        throw new ConnectionError({
+            stage: "reading the backup",
+            what: `the copy of ${path} was damaged in transfer`,
+            advice: "No host was changed. Run the command again.",
+        });
     const relativePath = path.slice(path.lastIndexOf("/images/") + 1);
-    return { path: relativePath, mode: 0o600, user: "root", group: "root", modified: new Date(), content };
+    return { path: relativePath, mode: 0o600, user: "root", group: "root", modified: new Date(), content, sha256 };
 }
 
 function adviceFor(cause: unknown): string | undefined {

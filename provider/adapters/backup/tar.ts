@@ -14,6 +14,8 @@ export interface TarEntry<Content = RandomAccessBytes> {
     readonly modified: Date;
     /** undefined for a directory. */
     readonly content: Content | undefined;
+    /** The checksum of `content`, if it is already known. */
+    readonly sha256?: string;
 }
 
 /** Keeps the content of unpacked files. Each file is appended completely before the next is allocated. */

@@ -6,7 +6,7 @@ import { joinLines } from "./script-variables";
 
 /** The variables for `scripts/backup.sh`, whose header documents each of them. */
 export function backupScriptVariables(request: BackupRequest, host: string): ScriptVariables {
-    const { k0sPath, dataDir, directory, name, keep, protectedArchive = "", files, omitBundles, manifest } = request;
+    const { k0sPath, dataDir, directory, name, keep, protectedArchive = "", files, bundles, manifest } = request;
     return {
         K0S: k0sPath,
         DATA_DIR: dataDir,
@@ -15,9 +15,8 @@ export function backupScriptVariables(request: BackupRequest, host: string): Scr
         KEEP: String(keep),
         SPARE: protectedArchive,
         FILES: joinLines(files, host),
-        BUNDLES: omitBundles === true ? "omit" : "include",
+        BUNDLES: bundles ?? "include",
         ...(request.newBundles && { NEW_BUNDLES: joinLines(request.newBundles, host) }),
-        ...(request.bundleDirectory !== undefined && { BUNDLE_DIRECTORY: request.bundleDirectory }),
         // The marker is the file that records which Pulumi resource owns the node.
         MARKER: MARKER_PATH,
         ...(manifest && { MANIFEST: JSON.stringify(manifest) }),

@@ -251,17 +251,16 @@ export interface BackupRequest {
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
     /**
-     * Leaves the container image bundles (`<dataDir>/images`) out of the archive, and records their checksums instead.
-     * Ignored on a host without mount namespaces, which are needed to hide the bundles from `k0s backup`.
+     * What to do with the container image bundles (`<dataDir>/images`). `omit` records only their checksums. `copy`
+     * also stores each as `<directory>/bundles/<sha256>.tar`. `include` is the default, and the only choice on a host
+     * without mount namespaces, which are needed to hide the bundles from `k0s backup`.
      */
-    readonly omitBundles?: boolean;
+    readonly bundles?: "include" | "omit" | "copy";
     /**
-     * SHA-256 checksums of the image bundles for an upcoming upgrade. These bundles are left out even without
-     * `omitBundles`, because a restore of the old version does not need them.
+     * SHA-256 checksums of the image bundles for an upcoming upgrade. These bundles are neither included nor copied,
+     * because a restore of the old version does not need them.
      */
     readonly newBundles?: readonly string[] | undefined;
-    /** Receives an uncompressed copy of each other bundle that `omitBundles` leaves out. */
-    readonly bundleDirectory?: string | undefined;
     /** The cluster's identity and k0s version, which the archive stores as `pulumi-mke/manifest.json`. */
     readonly manifest?: BackupManifest;
 }
@@ -274,7 +273,7 @@ export interface RestoreRequest {
 }
 
 export interface BackupArchive extends StoredFile {
-    /** The copies in `bundleDirectory`. */
+    /** The copies of image bundles beside the archive. */
     readonly bundles: readonly StoredFile[];
     /** The requested `files` that are missing on the host or are not regular files. */
     readonly missingFiles: readonly string[];

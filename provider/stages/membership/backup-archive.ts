@@ -54,12 +54,7 @@ export async function backUpOnHelper(
     deadline: Deadline,
 ): Promise<HostedArchive> {
     const { backups, cluster } = operation;
-    const retention = {
-        keep: BACKUPS_KEPT,
-        protectedArchive: backups.firstArchive?.path,
-        // Compressing the bundles would delay the upgrade.
-        bundleDirectory: trigger.change === "upgrade" ? BUNDLE_DIRECTORY : undefined,
-    };
+    const retention = { keep: BACKUPS_KEPT, protectedArchive: backups.firstArchive?.path };
     const { path, size, sha256, bundles } = await createArchive(operation, trigger, retention, deadline);
     const archive = { path, size, sha256, bundles, host: cluster.helperController };
     backups.firstArchive ??= archive;
@@ -109,11 +104,13 @@ export async function backUpToDirectory(
 async function createArchive(
     { cluster, log, nodeName }: BackupOperation,
     { when, change, newBundles }: BackupTrigger,
-    retention: Pick<BackupRequest, "keep" | "protectedArchive" | "bundleDirectory">,
+    retention: Pick<BackupRequest, "keep" | "protectedArchive">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helperController, helperControllerFacts, config } = cluster;
     const { clusterId, caFingerprint, k0sVersion } = helperControllerFacts;
+    // Compressing the bundles would delay the upgrade. A downloaded archive must outlive the controller, however.
+    const copiesBundles = change === "upgrade" && retention.keep > 0;
     const archive = await helperController.backUp(
         {
             k0sPath: await cluster.locateBinary(deadline),
@@ -122,7 +119,7 @@ async function createArchive(
             name: `${nodeName}-${when}-${fileNamePart(change)}`,
             ...retention,
             files: await listReferencedPaths(helperController, config, helperControllerFacts.dataDir, deadline),
-            omitBundles: isMembershipChange(change) || retention.bundleDirectory !== undefined,
+            bundles: isMembershipChange(change) ? "omit" : copiesBundles ? "copy" : "include",
             newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },

@@ -180,7 +180,8 @@ async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline
 }
 
 /** Yields between chunks, so that hashing a bundle of several GB does not block SSH keepalives. */
-async function sha256Of({ content = Buffer.alloc(0) }: TarEntry): Promise<string> {
+async function sha256Of({ content = Buffer.alloc(0), sha256 }: TarEntry): Promise<string> {
+    if (sha256 !== undefined) return sha256;
     const hash = createHash("sha256");
     for (const chunk of readChunks(content)) await setImmediate(hash.update(chunk));
     return hash.digest("hex");

@@ -15,7 +15,6 @@ const VALUES = {
     FILES: "",
     BUNDLES: "omit",
     NEW_BUNDLES: "",
-    BUNDLE_DIRECTORY: "",
     MARKER: "/run/marker",
 };
 
@@ -252,7 +251,7 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
             const prepare = `${WITH_BUNDLE}echo '${marker}' >/run/marker; echo 1 >${IMAGES}/new; touch -d @1000 ${IMAGES}/new`;
             const copies = `${DIRECTORY}/bundles`;
             const { seen, archive } = backUp(
-                { NEW_BUNDLES: KNOWN, BUNDLE_DIRECTORY: copies },
+                { NEW_BUNDLES: KNOWN, BUNDLES: "copy" },
                 prepare,
                 `echo other >'${BUNDLE}'; ${BUNDLES}; ${RECORD}; cat ${copies}/*; stat -c %a ${copies} ${copies}/*`,
             );
@@ -264,7 +263,7 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
         it("needs no free space for bundles that it omits", () => {
             const prepare = `${WITH_BUNDLE}mount -t tmpfs -o size=20m tmpfs ${DIRECTORY}; head -c 9000000 /dev/zero >'${BUNDLE}'`;
             assert.equal(backUp({}, prepare, ":").exitCode, 0);
-            for (const values of [{ BUNDLES: "include" }, { BUNDLE_DIRECTORY: `${DIRECTORY}/bundles` }])
+            for (const values of [{ BUNDLES: "include" }, { BUNDLES: "copy" }])
                 assert.match(backUp(values, prepare, ":").stderr, /has 20 MiB of free space/);
         });
 
@@ -272,7 +271,7 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
             const complete = ["images/", "images/air gap.tar"];
             assert.deepEqual(backUp({ BUNDLES: "include" }, WITH_BUNDLE, BUNDLES).seen, complete);
             const denied = "printf '#!/bin/sh\\nexit 1\\n' >/run/fake/unshare; chmod +x /run/fake/unshare";
-            for (const values of [{}, { BUNDLE_DIRECTORY: `${DIRECTORY}/bundles` }])
+            for (const values of [{}, { BUNDLES: "copy" }])
                 assert.deepEqual(backUp(values, WITH_BUNDLE + denied, BUNDLES).seen, complete);
         });
     });

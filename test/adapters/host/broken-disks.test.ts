@@ -13,7 +13,14 @@ const WRITING: readonly (readonly [ScriptName, ScriptVariables, (directory: stri
     ["download", { URL: "http://example.org/k0s", SHA256: "" }, (directory) => ({ FILE: `${directory}/k0s` })],
     [
         "backup",
-        { K0S: "/run/fake/k0s", DATA_DIR: "/var/lib/k0s", NAME: "c3-before-add", KEEP: "5", FILES: "" },
+        {
+            K0S: "/run/fake/k0s",
+            DATA_DIR: "/var/lib/k0s",
+            NAME: "c3-before-add",
+            KEEP: "5",
+            BUNDLES: "include",
+            FILES: "",
+        },
         (directory) => ({ DIRECTORY: directory }),
     ],
 ];

@@ -14,7 +14,7 @@ const WRITING: readonly (readonly [ScriptName, ScriptVariables])[] = [
         "backup",
         {
             ...{ K0S: "/run/fake/k0s", DATA_DIR: "/var/lib/k0s", DIRECTORY: "/srv/there/backups" },
-            ...{ NAME: "c3-before-add", KEEP: "5", FILES: "/etc/k0s/key" },
+            ...{ NAME: "c3-before-add", KEEP: "5", BUNDLES: "include", FILES: "/etc/k0s/key" },
         },
     ],
 ];

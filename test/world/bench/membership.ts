@@ -71,7 +71,13 @@ async function timeBackup(machine: Machine): Promise<number> {
     const machineId = (await runOn(machine, "cat /etc/machine-id")).trim();
     const host = openHost(machine.address, connection).bindToMachine({ machineId });
     const paths = { k0sPath: "/usr/local/bin/k0s", dataDir: "/var/lib/k0s" };
-    const request = { ...paths, directory: "/var/lib/pulumi-mke/backups", keep: 5, files: [], omitBundles: true };
+    const request = {
+        ...paths,
+        directory: "/var/lib/pulumi-mke/backups",
+        keep: 5,
+        files: [],
+        bundles: "omit" as const,
+    };
     const backUp = () => host.backUp({ ...request, name: `${randomUUID()}-before-add` }, Deadline.afterSeconds(600));
     try {
         await backUp();

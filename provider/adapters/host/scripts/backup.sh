@@ -2,12 +2,12 @@
 # in:  K0S, DATA_DIR, DIRECTORY, NAME (what follows the time in the archive's name), KEEP (archives that stay in DIRECTORY,
 #      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line),
 #      SPARE (path of an archive that stays in addition to those),
-#      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files),
+#      BUNDLES (what to do with DATA_DIR/images: `include`, `omit`, or `copy` each to DIRECTORY/bundles/<sha256>.tar),
+#      MARKER (path of the marker, which has the checksums of uploaded files),
 #      NEW_BUNDLES (optional; checksums of bundles to leave out in any case, one a line),
-#      BUNDLE_DIRECTORY (optional; receives a copy `<sha256>.tar` of each other bundle that `omit` leaves out),
 #      MANIFEST (optional; the content of pulumi-mke/manifest.json)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, `without <path>` for each of FILES that is no file here,
-#      and `bundle <sha256> <bytes> <path>` for each copy in BUNDLE_DIRECTORY
+#      and `bundle <sha256> <bytes> <path>` for each copy
 #
 # The archive is that of `k0s backup`, so `k0s restore` accepts it. The files that k0s omits are prepended under pulumi-mke/,
 # which it ignores. The archive gets its final name only when complete, and the next backup removes what a killed one left. k0s's
@@ -15,6 +15,7 @@
 
 umask 077
 images=$DATA_DIR/images
+copies=$DIRECTORY/bundles
 
 # A work directory's name ends with the PID of its process. An archive that awaits its transfer has no process.
 remove_leftovers() {
@@ -56,10 +57,10 @@ keep_old_bundles() {
 
 # A host that cannot create the namespace gets a complete backup.
 can_hide_bundles() {
-    [ "${BUNDLES:-}" = omit ] || [ -n "${NEW_BUNDLES:-}" ] || return 1
+    [ "$BUNDLES" != include ] || [ -n "${NEW_BUNDLES:-}" ] || return 1
     [ -n "$(ls -A "$images/" 2>/dev/null)" ] || return 1
     mkdir -p "$work/visible" && chmod "$(stat -L -c %a "$images")" "$work/visible" || return 1
-    [ "${BUNDLES:-}" = omit ] || keep_old_bundles || return 1
+    [ "$BUNDLES" != include ] || keep_old_bundles || return 1
     without_bundles true 2>/dev/null
 }
 
@@ -91,11 +92,11 @@ record_bundles() {
 # Copying takes a fraction of the time of compressing. A hard link would share a later overwrite of the bundle.
 copy_bundles() {
     while read -r sum size _ bundle; do
-        mkdir -p "$BUNDLE_DIRECTORY"
+        mkdir -p "$copies"
         cat "$bundle" >"$work/bundle"
         sync "$work/bundle" 2>/dev/null || sync
-        mv -f "$work/bundle" "$BUNDLE_DIRECTORY/$sum.tar"
-        printf 'bundle %s %s %s\n' "$sum" "$size" "$BUNDLE_DIRECTORY/$sum.tar"
+        mv -f "$work/bundle" "$copies/$sum.tar"
+        printf 'bundle %s %s %s\n' "$sum" "$size" "$copies/$sum.tar"
     done <"$work/tree/pulumi-mke/image-bundles"
 }
 
@@ -104,7 +105,7 @@ space_needed() {
     database=$(stat -c %s "$DATA_DIR/etcd/member/snap/db" 2>/dev/null) || database=0
     set --
     for part in pki manifests images helmhome; do
-        [ "$part" != images ] || [ -z "$omits_all_bundles" ] || [ -n "${BUNDLE_DIRECTORY:-}" ] || continue
+        [ "$part" != images ] || [ "$BUNDLES" != omit ] || continue
         [ ! -d "$DATA_DIR/$part" ] || set -- "$@" "$DATA_DIR/$part"
     done
     rest=0
@@ -217,12 +218,11 @@ remove_leftovers
 work=$DIRECTORY/.unfinished-$$
 trap 'rm -rf "$work"' EXIT
 trap 'exit 143' HUP INT TERM
-hides_bundles='' omits_all_bundles=''
-! can_hide_bundles || hides_bundles=yes
-[ "${BUNDLES:-}" != omit ] || omits_all_bundles=$hides_bundles
+hides_bundles=yes
+can_hide_bundles || hides_bundles='' BUNDLES=include
 require_space
 mkdir -p "$work/tree/pulumi-mke/files"
-[ -z "$omits_all_bundles" ] || record_bundles
+[ "$BUNDLES" = include ] || record_bundles
 [ -z "${MANIFEST:-}" ] || printf '%s\n' "$MANIFEST" >"$work/tree/pulumi-mke/manifest.json"
 take_configuration
 take_unit
@@ -230,7 +230,7 @@ take_files
 pack_tree
 run_k0s
 require_whole
-[ -z "$omits_all_bundles" ] || [ -z "${BUNDLE_DIRECTORY:-}" ] || copy_bundles
+[ "$BUNDLES" != copy ] || copy_bundles
 if [ "$KEEP" -eq 0 ]; then
     final=$DIRECTORY/.outgoing-$$
 else

@@ -49,9 +49,8 @@ export const K0S_SCRIPTS = {
         for (const path of expired) if (path !== args.get("SPARE")) files.remove(path);
         const missing = args.lines("FILES").filter((path) => !files.isFile(path));
         const summary = [`archive ${archive}`, `size ${content.length}`, `sha256 ${sha256Hex(content)}`];
-        const bundleDirectory = args.all["BUNDLE_DIRECTORY"];
-        for (const bundle of bundleDirectory === undefined ? [] : listOldBundles(daemon, args)) {
-            const path = `${bundleDirectory}/${bundle.sha256}.tar`;
+        for (const bundle of args.get("BUNDLES") === "copy" ? listOldBundles(daemon, args) : []) {
+            const path = `${directory}/bundles/${bundle.sha256}.tar`;
             files.write(path, bundle.content, 0o600);
             summary.push(`bundle ${bundle.sha256} ${bundle.content.length} ${path}`);
         }

@@ -38,7 +38,7 @@ export function createArchive(daemon: ControllerDaemon, args: ScriptArguments): 
     const copiedEntry = (path: string, sourcePath: string) => entry(path, files.read(sourcePath), sourcePath);
 
     const bundles = listOldBundles(daemon, args);
-    const omitsBundles = args.get("BUNDLES") === "omit";
+    const omitsBundles = args.get("BUNDLES") !== "include";
     const omittedBundleLines = omitsBundles
         ? bundles.map(({ path, content, sha256 }) => `${sha256} ${content.length} 0 ${path}`)
         : [];
