@@ -264,7 +264,21 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
             const prepare = `${WITH_BUNDLE}mount -t tmpfs -o size=20m tmpfs ${DIRECTORY}; head -c 9000000 /dev/zero >'${BUNDLE}'`;
             assert.equal(backUp({}, prepare, ":").exitCode, 0);
             for (const values of [{ BUNDLES: "include" }, { BUNDLES: "copy" }])
-                assert.match(backUp(values, prepare, ":").stderr, /has 20 MiB of free space/);
+                assert.match(backUp(values, prepare, ":").stderr, /free space, and a backup may need 24 MiB/);
+        });
+
+        it("needs no free space for a new bundle or for one that it has copied before, and replaces a damaged copy", () => {
+            const sha256 = createHash("sha256").update(Buffer.alloc(15e6)).digest("hex");
+            const path = `${DIRECTORY}/bundles/${sha256}.tar`;
+            const copyWith = (mib: number, prepare: string, NEW_BUNDLES = "") => {
+                const disk = `mount -t tmpfs -o size=${mib}m tmpfs ${DIRECTORY}; mkdir ${DIRECTORY}/bundles`;
+                const large = `${WITH_BUNDLE}${disk}; head -c 15000000 /dev/zero >'${BUNDLE}'; ${prepare}`;
+                return backUp({ BUNDLES: "copy", NEW_BUNDLES }, large, `stat -c %s ${path} || true`);
+            };
+            assert.match(copyWith(20, "").stderr, /of free space/);
+            assert.deepEqual(copyWith(20, "", sha256).archive?.bundles, []);
+            assert.deepEqual(copyWith(36, `cp '${BUNDLE}' ${path}`).archive?.bundles, [{ sha256, size: 15e6, path }]);
+            assert.deepEqual(copyWith(36, `echo damage >${path}`).seen, ["15000000"]);
         });
 
         it("includes them on request, and if the host cannot create a mount namespace", () => {

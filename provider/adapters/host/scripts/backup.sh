@@ -89,27 +89,36 @@ record_bundles() {
     mv "$work/image-bundles" "$DIRECTORY/.image-bundles"
 }
 
+# Prints the recorded bundles that have no intact copy yet. An earlier attempt of the upgrade may have made one.
+uncopied_bundles() {
+    while read -r sum _ _ bundle; do
+        [ ! -f "$copies/$sum.tar" ] || [ "$(sha256_of "$copies/$sum.tar")" != "$sum" ] || continue
+        printf '%s %s\n' "$sum" "$bundle"
+    done <"$record"
+}
+
 # Copying takes a fraction of the time of compressing. A hard link would share a later overwrite of the bundle.
 copy_bundles() {
-    while read -r sum size _ bundle; do
+    while read -r sum bundle; do
         mkdir -p "$copies"
         cat "$bundle" >"$work/bundle"
         sync "$work/bundle" 2>/dev/null || sync
         mv -f "$work/bundle" "$copies/$sum.tar"
-        printf 'bundle %s %s %s\n' "$sum" "$size" "$copies/$sum.tar"
-    done <"$work/tree/pulumi-mke/image-bundles"
+    done <"$work/uncopied"
+    while read -r sum size _; do printf 'bundle %s %s %s\n' "$sum" "$size" "$copies/$sum.tar"; done <"$record"
 }
 
-# What the snapshot, the archive and its compressed form may take together, in KiB.
+# What the snapshot, the archive, its compressed form and the copies may take together, in KiB.
 space_needed() {
     database=$(stat -c %s "$DATA_DIR/etcd/member/snap/db" 2>/dev/null) || database=0
     set --
     for part in pki manifests images helmhome; do
-        [ "$part" != images ] || [ "$BUNDLES" != omit ] || continue
+        [ "$part" != images ] || [ "$BUNDLES" = include ] || continue
         [ ! -d "$DATA_DIR/$part" ] || set -- "$@" "$DATA_DIR/$part"
     done
+    [ "$BUNDLES" != copy ] || while read -r _ bundle; do set -- "$@" "$bundle"; done <"$work/uncopied"
     rest=0
-    [ $# -eq 0 ] || rest=$(du -sk "$@" | awk '{ sum += $1 } END { print sum }')
+    [ $# -eq 0 ] || rest=$(du -skH "$@" | awk '{ sum += $1 } END { print sum }')
     printf '%s' $((database * 2 / 1024 + rest + 16384))
 }
 
@@ -220,9 +229,10 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 143' HUP INT TERM
 hides_bundles=yes
 can_hide_bundles || hides_bundles='' BUNDLES=include
-require_space
 mkdir -p "$work/tree/pulumi-mke/files"
 [ "$BUNDLES" = include ] || record_bundles
+[ "$BUNDLES" != copy ] || uncopied_bundles >"$work/uncopied"
+require_space
 [ -z "${MANIFEST:-}" ] || printf '%s\n' "$MANIFEST" >"$work/tree/pulumi-mke/manifest.json"
 take_configuration
 take_unit
