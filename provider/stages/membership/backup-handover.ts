@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { messageOf } from "../../basics/errors";
-import type { HostedArchive } from "../../model/recovery/backups";
+import type { HostedArchive, StoredFile } from "../../model/recovery/backups";
 import type { Operation } from "../operation";
 import { describeArchive } from "./backup-archive";
 
@@ -49,13 +49,18 @@ async function copyArchiveToHelper(
 ): Promise<void> {
     const { host, bundles = [] } = archive;
     if (!(await host.exists(archive.path, deadline.within(REACH_TIMEOUT_MS)))) throw new Error("it no longer exists");
-    // The archive comes last, so that a helper that has it has its bundles too.
-    for (const { path, size, sha256 } of [...bundles, archive]) {
+    const copy = async ({ path, size, sha256 }: StoredFile): Promise<void> => {
         const { content } = await host.openFile(path, deadline);
         const file = { path, mode: 0o600, user: "0", group: "0", isNew: path === archive.path };
         await cluster.helperController
             .putFile(file, content, { size, sha256 }, deadline)
             .finally(() => content.destroy());
-    }
+    };
+    await copy(archive);
+    // The archive can be restored without its bundles, which are far larger and may not fit.
+    for (const bundle of bundles)
+        await copy(bundle).catch((error: unknown) =>
+            log.warn(`the first backup's image bundle ${bundle.path} was not copied: ${messageOf(error)}`),
+        );
     log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helperController })}`);
 }

@@ -157,15 +157,22 @@ describe("the first backup of a run", () => {
         assert.deepEqual(run.spared, [undefined, FIRST, FIRST]);
     });
 
-    it("takes its image bundles along, ahead of the archive", async () => {
+    it("takes its image bundles along, and is kept even if one of them does not fit", async () => {
         const run = new Run();
         const stored = (path: string) => ({ path, size: CONTENT.length, sha256: SHA256 });
-        const archive = { ...stored("/backups/first"), missingFiles: [], bundles: [stored("/backups/bundles/a.tar")] };
+        const archive = {
+            ...stored("/backups/first"),
+            missingFiles: [],
+            bundles: ["/bundles/large", "/bundles/small"].map(stored),
+        };
         await backUpBefore(run.operation({ helper: { backUp: async () => archive } }), "upgrade");
         const copies: string[] = [];
-        const putFile: Host["putFile"] = async ({ path }) => String(copies.push(path));
+        const putFile: Host["putFile"] = async ({ path }) =>
+            path === "/bundles/large" ? Promise.reject(new Error("no space left")) : String(copies.push(path));
         await backUpBefore(run.operation({ helper: { sha256: async () => undefined, putFile } }), "remove");
-        assert.deepEqual(copies, ["/backups/bundles/a.tar", "/backups/first"]);
+        assert.deepEqual(copies, ["/backups/first", "/bundles/small"]);
+        assert.equal(run.backups.firstArchive?.path, "/backups/first");
+        assert.match(run.lines.join("\n"), /^warning: .*\/bundles\/large was not copied: no space left$/m);
     });
 
     it("does not block a removal if its controller is unreachable; the removal's backup takes its place", async () => {
