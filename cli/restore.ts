@@ -131,13 +131,14 @@ function listWarnings({ backup, plan }: RestorePreview): string[] {
     const { version } = plan;
     const { externalHost } = plan.settings;
     const { host, k0s } = plan.target.inputs;
-    // Bundles are archives of container images. A backup may list them without containing them.
-    const missingBundles = backup.omittedBundles.map(({ path }) => path);
     const warnings = [
         ...plan.warnings,
         backup.mke && MKE_RESTORE_WARNING,
-        missingBundles.length > 0 &&
-            `the backup omits ${missingBundles.join(", ")}. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\``,
+        // Bundles are archives of container images. A backup may list them without containing them.
+        ...backup.omittedBundles.map(
+            ({ path, sha256 }) =>
+                `the backup omits ${path}, and no host has a copy. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as bundles/${sha256}.tar beside the archive`,
+        ),
         externalHost !== undefined &&
             `${externalHost} (spec.api.externalAddress) must lead to ${host} before you confirm`,
         k0s.version === undefined &&

@@ -72,14 +72,10 @@ async function restoreArchive(
     };
     try {
         const survey = await probe();
-        const refusal = await refuseInvalidLocalSources(
-            planFor(survey, archive.facts, UNCHANGED),
-            request.k0sBinary !== undefined,
-        );
-        if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
-        const { backup, copies } = await findStoredBundles(survey, openHost);
-        // The target needs disk space for the copies too.
+        const { backup, copies } = await findStoredBundles(survey, request.from, openHost);
         const plan = planFor(survey, backup, UNCHANGED);
+        const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
+        if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
         await checkHosts(plan, { ...archive, files: backupFiles }, openHost);
         showPreview({ backup, plan });
         if (confirm === undefined) return;

@@ -1,10 +1,14 @@
-/** A backup before an upgrade stores its image bundles beside the archive, on the controller. A restore fetches them. */
+/** An archive may only list its image bundles. A restore finds copies of them by their checksums. */
+import { createReadStream, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { Archive } from "../adapters/backup/archive";
 import type { TarEntry } from "../adapters/backup/tar";
 import type { HostView } from "../adapters/host";
+import { sha256OfFile } from "../adapters/local/file-checksum";
+import { bestEffort } from "../basics/best-effort";
 import { Deadline } from "../basics/deadline";
-import { MkeError, reasonOf } from "../basics/errors";
-import { prefixedLog } from "../basics/log";
+import { reasonOf } from "../basics/errors";
+import { type Log, prefixedLog } from "../basics/log";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { RestorePlan } from "../decide/backups/plan-restore";
 import { isProbed } from "../decide/backups/restore-hosts";
@@ -14,52 +18,67 @@ import { sha256OfInput } from "../stages/files/managed-files";
 import { BUNDLE_DIRECTORY } from "../stages/membership/backup-archive";
 import type { Survey } from "./survey";
 
-/** An omitted bundle, and a host that has an intact copy of it. */
-type BundleCopy = StoredFile & { readonly host: HostView };
+/** A file that may have a bundle's content. Without a `host`, it is on this machine. */
+interface Source {
+    readonly host?: HostView;
+    readonly path: string;
+}
+
+/** An omitted bundle, and an intact copy of it. */
+type BundleCopy = StoredFile & { readonly source: Source };
 
 /**
- * Looks for the omitted bundles on the reachable controllers. The returned `backup` counts the size of the copies, and
- * its `omittedBundles` lists only those that neither a controller nor the target's `files` can supply.
+ * Looks for copies of the omitted bundles. The returned `backup` counts their size, and its `omittedBundles` lists only
+ * the bundles that neither a copy nor the target's `files` can supply.
  */
 export async function findStoredBundles(
-    { backup, target, others }: Survey,
+    survey: Survey,
+    archivePath: string,
     openHost: HostOpener,
 ): Promise<{ backup: BackupFacts; copies: BundleCopy[] }> {
+    const { backup, target } = survey;
     const { files, timeouts } = target.inputs;
-    const hosts = [target, ...others]
-        .filter((node) => isProbed(node) && node.inputs.role !== "worker")
-        .map(({ inputs }) => openHost(inputs.host, inputs.connection));
     const copies: BundleCopy[] = [];
     const omittedBundles: StoredFile[] = [];
     for (const bundle of backup.omittedBundles) {
         const file = files[bundle.path];
-        if (file !== undefined && (await sha256OfInput(bundle.path, file)) === bundle.sha256) continue;
-        const host = await findHolder(bundle, hosts, timeouts.files);
-        if (host === undefined) omittedBundles.push(bundle);
-        else copies.push({ ...bundle, host });
+        // Ignore a read error here: `refuseInvalidLocalSources` reports it if the file is needed.
+        if (file && (await bestEffort(sha256OfInput(bundle.path, file))) === bundle.sha256) continue;
+        let source: Source | undefined;
+        for (const candidate of listSources(bundle, survey, archivePath, openHost))
+            source ??= (await isIntact(candidate, bundle, timeouts.files)) ? candidate : undefined;
+        if (source === undefined) omittedBundles.push(bundle);
+        else copies.push({ ...bundle, source });
     }
     const bundles = copies.reduce((sum, { size }) => sum + size, backup.sizes.bundles);
     return { backup: { ...backup, omittedBundles, sizes: { ...backup.sizes, bundles } }, copies };
 }
 
-async function findHolder(
-    bundle: StoredFile,
-    hosts: readonly HostView[],
-    seconds: number,
-): Promise<HostView | undefined> {
-    const path = copyPathOf(bundle);
-    for (const host of hosts) {
-        const log = prefixedLog(host.address);
-        try {
-            const sha256 = await host.sha256(path, Deadline.afterSeconds(seconds));
-            if (sha256 === bundle.sha256) return host;
-            if (sha256 !== undefined) log.warn(`${path} is damaged`);
-        } catch (error) {
-            if (!(error instanceof MkeError)) throw error;
-            log.warn(`${path} cannot be read: ${reasonOf(error)}`);
-        }
+/** Beside the local archive, beside a controller's archives, or on any node that still has the bundle from `files`. */
+function listSources(
+    { sha256 }: StoredFile,
+    { target, others }: Survey,
+    archivePath: string,
+    openHost: HostOpener,
+): Source[] {
+    const remoteSources = [target, ...others.filter(isProbed)].flatMap(({ inputs, host: { files = {} } }) => {
+        const storedPaths = inputs.role === "worker" ? [] : [`${BUNDLE_DIRECTORY}/${sha256}.tar`];
+        const paths = [...storedPaths, ...Object.keys(files).filter((path) => files[path]?.sum === sha256)];
+        return paths.map((path) => ({ host: openHost(inputs.host, inputs.connection), path }));
+    });
+    const localPath = join(dirname(archivePath), "bundles", `${sha256}.tar`);
+    return existsSync(localPath) ? [{ path: localPath }, ...remoteSources] : remoteSources;
+}
+
+async function isIntact({ host, path }: Source, bundle: StoredFile, seconds: number): Promise<boolean> {
+    try {
+        const sha256 = await (host?.sha256(path, Deadline.afterSeconds(seconds)) ?? sha256OfFile(path));
+        if (sha256 !== undefined && sha256 !== bundle.sha256) logOf(host).warn(`${path} is damaged`);
+        return sha256 === bundle.sha256;
+    } catch (error) {
+        logOf(host).warn(`${path} cannot be read: ${reasonOf(error)}`);
+        return false;
     }
-    return undefined;
 }
 
 /** Downloads nothing if an earlier run has completed the controller. */
@@ -70,14 +89,15 @@ export async function downloadBundles(
 ): Promise<TarEntry[]> {
     const entries: TarEntry[] = [];
     for (const copy of progress === "serving" ? [] : copies) {
-        const path = copyPathOf(copy);
-        prefixedLog(copy.host.address).line(`reading the backup's image bundle ${path}`);
-        const { content } = await copy.host.openFile(path, Deadline.afterSeconds(target.inputs.timeouts.files));
+        const { host, path } = copy.source;
+        logOf(host).line(`reading the backup's image bundle ${path}`);
+        const deadline = Deadline.afterSeconds(target.inputs.timeouts.files);
+        const content = host === undefined ? createReadStream(path) : (await host.openFile(path, deadline)).content;
         entries.push(await archive.storeBundle(copy, content));
     }
     return entries;
 }
 
-function copyPathOf({ sha256 }: StoredFile): string {
-    return `${BUNDLE_DIRECTORY}/${sha256}.tar`;
+function logOf(host: HostView | undefined): Log {
+    return prefixedLog(host?.address ?? "this machine");
 }

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { BUNDLE_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
 import { differences } from "../../world/engine/convergence";
+import { isScript } from "../../world/engine/events";
 import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import { DROP_IN, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { KEY_CASES } from "./key-cases";
@@ -129,6 +130,41 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
                 [sim.getHost("c4").files.text(`${IMAGES}/bundle.tar`), warnings.includes(`omits ${IMAGES}/bundle.tar`)],
                 fate === "intact" ? [from, false] : [undefined, true],
             );
+        },
+    })),
+    ...(["a worker that is not upgraded yet", "the directory of the archive"] as const).map((place) => ({
+        title: `takes the bundle of an upgrade's backup from ${place} if its controller is lost @long`,
+        async play(site: BootstrapFixture, recovery: Recovery) {
+            const { sim } = site;
+            const [from, to] = [K0S_VERSION, "v1.36.4+k0s.0"];
+            const isLocal = place === "the directory of the archive";
+            const pool = { k0s: { version: from }, files: isLocal ? {} : bundleOf(from) };
+            for (const version of [from, to]) {
+                publishRelease(sim, version);
+                await site.up(["c1"], {
+                    ...WITH_WORKER,
+                    pool,
+                    upgrade: "in-place",
+                    k0s: { version },
+                    files: bundleOf(version),
+                });
+            }
+            recovery.fetchBackup();
+            const c1 = sim.getHost("c1");
+            mkdirSync(recovery.folder.file("bundles"));
+            const [copy] = c1.files.list(BUNDLE_DIRECTORY);
+            writeFileSync(recovery.folder.file(`bundles/${copy}`), isLocal ? from : "damaged");
+            c1.powerOff();
+            await site.wait();
+
+            const attempt = { hosts: ["c1", "w1"], on: "c4", gone: ["c1"] };
+            assert.doesNotMatch(await recovery.restore(attempt), /omits/);
+            assert.equal(sim.getHost("c4").files.text(`${IMAGES}/bundle.tar`), from);
+
+            // Only the workers remain, so the copy is not downloaded again.
+            const since = sim.events.length;
+            await recovery.restore(attempt);
+            assert.deepEqual(sim.events.slice(since).filter(isScript("file-size")), []);
         },
     })),
     {
