@@ -137,7 +137,7 @@ function listWarnings({ backup, plan }: RestorePreview): string[] {
         // Bundles are archives of container images. A backup may list them without containing them.
         ...backup.omittedBundles.map(
             ({ path, sha256 }) =>
-                `the backup omits ${path}, and no host has a copy. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as bundles/${sha256}.tar beside the archive`,
+                `the backup omits ${path}, and no copy was found. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as bundles/${sha256}.tar beside the archive`,
         ),
         externalHost !== undefined &&
             `${externalHost} (spec.api.externalAddress) must lead to ${host} before you confirm`,
