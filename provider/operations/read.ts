@@ -1,4 +1,4 @@
-import { driftOf, otherDrift } from "../model/drift";
+import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { InvalidYaml } from "../cluster/unusable-helper";
@@ -8,7 +8,7 @@ import { describeFault } from "../decide/host/next-start";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
-import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
+import { decideDrift, refreshedOutputs, refreshWarnings, uncheckedOutputs, withDrift } from "../decide/tasks/refresh";
 import type { HostFacts } from "../model/host";
 import { isFirstInRun } from "../run/once";
 import type { Run } from "../run/run";
@@ -35,24 +35,25 @@ const OTHER_CLUSTER_DRIFT = otherDrift("the host belongs to another cluster");
  */
 export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ id?: string; props?: NodeOutputs }> {
     const inputs = inputsFromOutputs(outs);
+    const node = newNode(run, inputs, outs);
     try {
         // `keepDeferredDrift` preserves the note that an earlier run postponed an update, so that `up` retries it.
-        const props = await observe(newNode(run, inputs, outs), (session) => refresh(session, outs));
+        const props = await observe(node, (session) => refresh(session, outs));
         return props === undefined ? {} : { id, props: keepDeferredDrift(props, outs) };
     } catch (error) {
         logOf(inputs).line(messageOf(error));
-        return { id, props: keepDeferredDrift(outputsAfterFailedRefresh(outs, error), outs) };
+        return { id, props: keepDeferredDrift(outputsAfterFailedRefresh(outs, error, node.lastProbe), outs) };
     }
 }
 
-function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown): NodeOutputs {
+function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown, host: HostFacts | undefined): NodeOutputs {
     if (error instanceof LoneControllerError && error.cause instanceof InvalidYaml) {
         const message = describeFault({ kind: "config-invalid", path: error.cause.path });
         return withDrift(outs, "degraded", [otherDrift(message)]);
     }
     if (error instanceof LoneControllerError) return withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]);
     if (error instanceof OtherClusterError) return withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]);
-    return withDrift(outs, "unreachable", [driftOf("unchecked")]);
+    return uncheckedOutputs(outs, host);
 }
 
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {

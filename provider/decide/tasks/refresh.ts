@@ -6,8 +6,9 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
-import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
+import { type Drift, driftOf, otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
 import type { Impact } from "../../model/rollout/impact";
 import { lackingValuesWarning } from "../declared/values";
@@ -17,7 +18,8 @@ import type { Repair } from "../repair/repair-plan";
 import { apiServerInUse } from "../api-access/stranded-workers";
 import { describeAbandonedUpgrade } from "../upgrade/abandoned-upgrade";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
-import { isOtherMachine } from "../identity/identity";
+import { isMachineOfNode, isOtherMachine } from "../identity/identity";
+import { isErased } from "../removal/last-controller";
 import { findHostMember } from "../etcd/host-member";
 import { refuseRestartIfRenamed } from "../identity/renamed-host";
 import { apiServerFaults } from "../health/api-server";
@@ -28,6 +30,7 @@ import { decideRepair, predictRepairImpact } from "./update";
 
 /** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
 export const UNREACHABLE_DRIFT = otherDrift("the host does not answer by SSH");
+const RESET_DRIFT = otherDrift("the host has been reset");
 const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than expected: it may be another machine");
 
 /**
@@ -83,6 +86,22 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
             directories: directoriesToStore(inputs, host),
         }),
     };
+}
+
+/**
+ * The outputs of a refresh that reached no controller. They keep what the host alone shows: a restore on a new machine
+ * may have downgraded or reset a worker, and the next preview is based on the stored version and drift.
+ */
+export function uncheckedOutputs<T extends ObservedOutputs & Pick<NodeInputs, "role">>(
+    outs: T,
+    host: HostFacts | undefined,
+): T {
+    const drift = [driftOf("unchecked")];
+    if (host !== undefined && outs.role === "worker" && isErased(host, outs))
+        return { ...withDrift(outs, "unreachable", [...drift, RESET_DRIFT], "erase"), k0sVersion: undefined };
+    const unchecked = withDrift(outs, "unreachable", drift);
+    if (host?.status.state !== "responding" || !isMachineOfNode(host, outs)) return unchecked;
+    return { ...unchecked, k0sVersion: host.status.version };
 }
 
 /**

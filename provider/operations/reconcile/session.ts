@@ -54,6 +54,8 @@ export interface ManagedNode extends TrackedNode {
     /** State shared by all operations of the current Pulumi command. */
     readonly run: Run;
     progress: Progress;
+    /** The host as it was last probed. A probe can succeed although no helper is found. */
+    lastProbe?: HostFacts;
     /** The resource is not in the state yet. */
     readonly isNew?: true;
     /** Addresses of the controllers to try last as the helper, for example because their k0s is too new for a join. */
@@ -222,6 +224,7 @@ function createTargetProbes(node: ManagedNode, target: HostView, { probesEarly }
     const { inputs, run } = node;
     // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
     const recordProbe = (facts: HostFacts): HostFacts => {
+        node.lastProbe = facts;
         run.unresponsiveHosts.markResponsive(inputs.host);
         run.unresponsiveHosts.declareLost(parseLostHosts(facts.marker));
         return facts;

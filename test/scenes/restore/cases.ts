@@ -179,6 +179,28 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             assert.equal(await undoUpgrade(site, recovery, ["v1.35.4+k0s.0", K0S_VERSION]), true);
         },
     },
+    ...(
+        [
+            ["patch", K0S_VERSION, "v1.36.4+k0s.0"],
+            ["minor", "v1.35.4+k0s.0", K0S_VERSION],
+        ] as const
+    ).map(([kind, from, to]) => ({
+        title: `undoes a ${kind} upgrade on a new machine, whose address the worker's state lacks @long`,
+        async play(site: BootstrapFixture, recovery: Recovery) {
+            const at = (version: string) => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } }) as const;
+            for (const version of [from, to]) {
+                publishRelease(site.sim, version);
+                await site.up(["c1"], at(version));
+            }
+            recovery.fetchBackup();
+            site.sim.getHost("c1").stopService();
+            await site.wait();
+            await recovery.restore({ hosts: ["c1", "w1"], on: "c4" });
+            await site.refresh();
+            await site.up(["c4"], at(from));
+            assert.deepEqual(differences(site.sim, ["c4", "w1"]), []);
+        },
+    })),
     {
         title: "is followed by one up if the workers were reinstalled too, with or without --gone @long",
         async play(site, recovery) {
