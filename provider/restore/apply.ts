@@ -35,14 +35,14 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
     for (const node of plan.resetWorkers) await requireResettable(toWorkerContext(node, openHost));
     if (plan.progress === "serving") return;
     // Check only the paths that fencing leaves in place on the target, because a deleted file cannot conflict with the
-    // restore. The backup's image bundles are not checked here.
+    // restore.
     const survivesFencing = (path: string): boolean =>
         !plan.controllersToFence.includes(plan.target) || !isDeletedByReset(plan.target.host, path);
-    const context = buildRestoreContext(
-        plan,
-        { ...archive, files: archive.files.filter(({ path }) => survivesFencing(path)), bundles: [] },
-        openHost,
-    );
+    const archivedFiles = {
+        files: archive.files.filter(({ path }) => survivesFencing(path)),
+        bundles: archive.bundles.filter(({ path }) => survivesFencing(`${plan.target.inputs.dataDir}/${path}`)),
+    };
+    const context = buildRestoreContext(plan, { ...archive, ...archivedFiles }, openHost);
     const files = Object.fromEntries(Object.entries(context.inputs.files).filter(([path]) => survivesFencing(path)));
     await checkRestoreFiles({ ...context, inputs: { ...context.inputs, files }, wasAlreadyChanged: false });
     // Every drop-in in `files` is written after fencing, so all of them count.

@@ -2,8 +2,9 @@
  * Restores a backup as a cluster of one controller (safety.md 33). This is deliberately not a resource, because Pulumi
  * could run a resource's restore again.
  */
-import { type Archive, readArchive } from "../adapters/backup/archive";
+import { type Archive, readArchive, toBundleEntry } from "../adapters/backup/archive";
 import { restoredSettings } from "../adapters/backup/settings";
+import type { TarEntry } from "../adapters/backup/tar";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
@@ -70,19 +71,23 @@ async function restoreArchive(
         if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
         return plan;
     };
+    const archiveWith = (copies: readonly TarEntry[]): Archive => ({
+        ...archive,
+        files: backupFiles,
+        bundles: [...archive.bundles, ...copies],
+    });
     try {
         const survey = await probe();
         const { backup, copies } = await findStoredBundles(survey, request.from, openHost);
         const plan = planFor(survey, backup, UNCHANGED);
         const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
         if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
-        await checkHosts(plan, { ...archive, files: backupFiles }, openHost);
+        await checkHosts(plan, archiveWith(copies.map((copy) => toBundleEntry(copy))), openHost);
         showPreview({ backup, plan });
         if (confirm === undefined) return;
-        const bundles = [...archive.bundles, ...(await downloadBundles(archive, copies, plan))];
         const replan = async (): Promise<RestorePlan> =>
             planFor(await probe(), backup, "The restore has not finished.");
-        await applyRestore(plan, replan, { ...archive, files: backupFiles, bundles }, openHost);
+        await applyRestore(plan, replan, archiveWith(await downloadBundles(archive, copies, plan)), openHost);
     } finally {
         closeAll();
     }

@@ -90,11 +90,8 @@ export async function readArchive(path: string, passphrase: string | undefined):
     }
 }
 
-async function storeBundle(
-    scratch: ScratchFile,
-    { path, size, sha256 }: StoredFile,
-    chunks: AsyncIterable<Buffer>,
-): Promise<TarEntry> {
+async function storeBundle(scratch: ScratchFile, bundle: StoredFile, chunks: AsyncIterable<Buffer>): Promise<TarEntry> {
+    const { path, size, sha256 } = bundle;
     const { content, append } = scratch.allocate(size);
     const hash = createHash("sha256");
     for await (const chunk of chunks) {
@@ -107,6 +104,11 @@ async function storeBundle(
             what: `the copy of ${path} was damaged in transfer`,
             advice: "No host was changed. Run the command again.",
         });
+    return toBundleEntry(bundle, content);
+}
+
+/** The entry that an omitted bundle would have had. Without `content`, it serves only to compare checksums. */
+export function toBundleEntry({ path, sha256 }: StoredFile, content: RandomAccessBytes = Buffer.alloc(0)): TarEntry {
     const relativePath = path.slice(path.lastIndexOf("/images/") + 1);
     return { path: relativePath, mode: 0o600, user: "root", group: "root", modified: new Date(), content, sha256 };
 }

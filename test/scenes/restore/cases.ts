@@ -132,6 +132,30 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             );
         },
     })),
+    {
+        title: "refuses before any change if the backup's bundle would overwrite a user's file @long",
+        async play(site, recovery) {
+            const { sim } = site;
+            for (const version of [K0S_VERSION, "v1.36.4+k0s.0"]) {
+                publishRelease(sim, version);
+                await site.up(["c1"], { upgrade: "in-place", k0s: { version }, files: bundleOf(version) });
+            }
+            recovery.fetchBackup();
+            sim.getHost("c1").stopService();
+            await site.wait();
+            const { files } = sim.getHost("c4");
+            files.write(`${IMAGES}/bundle.tar`, "another bundle");
+
+            const attempt = { hosts: ["c1"], on: "c4" };
+            await recovery.assertRefused(
+                attempt,
+                /would overwrite files that pulumi-mke did not create: \S+bundle.tar/,
+            );
+
+            files.write(`${IMAGES}/bundle.tar`, K0S_VERSION);
+            await recovery.restore(attempt);
+        },
+    },
     ...(["a worker that is not upgraded yet", "the directory of the archive"] as const).map((place) => ({
         title: `takes the bundle of an upgrade's backup from ${place} if its controller is lost @long`,
         async play(site: BootstrapFixture, recovery: Recovery) {
