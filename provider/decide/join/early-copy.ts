@@ -14,7 +14,6 @@ import { urlHasCredentials } from "../../model/options/secrets";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { ownershipMarkerOf } from "../identity/identity";
-import { hasK0sState } from "./bootstrap";
 import { refuseIfK0sctlLocked } from "../plans/guards";
 import { installedVersion, type VersionChange } from "../upgrade/plan-upgrade";
 
@@ -65,11 +64,6 @@ export function planUpgradePreparation(
     if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
     const refusal = refuseIfK0sctlLocked(host);
     return refusal === undefined ? { change } : { skipped: refusal.what };
-}
-
-/** True if the host has no k0s service, no k0s data and no marker, and k0sctl has not locked it. */
-export function isUnclaimed(host: HostFacts): boolean {
-    return !hasK0sState(host) && ownershipMarkerOf(host) === undefined && refuseIfK0sctlLocked(host) === undefined;
 }
 
 /** Whether a host that is about to join a cluster of this version should receive k0s before its join. */

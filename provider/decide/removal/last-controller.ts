@@ -15,7 +15,6 @@ import {
     ownershipMarkerOf,
     identifyHostCluster,
 } from "../identity/identity";
-import { isUnclaimed } from "../join/early-copy";
 import { type StoredController, planLoneStart } from "../repair/lone-controller";
 import { checkOwnershipForRemoval } from "./removal-ownership";
 import type { SkipDeletePlan, RemovalSituation } from "../plans/plan-types";
@@ -78,11 +77,6 @@ export function isInterruptedClusterDestroy(host: HostFacts, storedController: S
     // k0s must also be unable to start from the data on the host. A controller that can start is started instead of
     // erased, because its cluster may have kept running after the interruption and gained other controllers.
     return planLoneStart(host, storedController).kind !== "start";
-}
-
-/** True if the host is still the controller's machine, but has no k0s service, k0s data or ownership marker file. */
-export function isErased(host: HostFacts, { machineId }: Pick<StoredController, "machineId">): boolean {
-    return machineId === host.machineId && isUnclaimed(host);
 }
 
 /**

@@ -19,7 +19,7 @@ import { apiServerInUse } from "../api-access/stranded-workers";
 import { describeAbandonedUpgrade } from "../upgrade/abandoned-upgrade";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { isMachineOfNode, isOtherMachine } from "../identity/identity";
-import { isErased } from "../removal/last-controller";
+import { isErased } from "../identity/unclaimed-host";
 import { findHostMember } from "../etcd/host-member";
 import { refuseRestartIfRenamed } from "../identity/renamed-host";
 import { apiServerFaults } from "../health/api-server";

@@ -6,7 +6,7 @@ import { Deadline } from "../../basics/deadline";
 import { MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import type { BootstrapPlan } from "../../decide/join/bootstrap";
-import { isUnclaimed } from "../../decide/join/early-copy";
+import { isUnclaimed } from "../../decide/identity/unclaimed-host";
 import {
     addressOfNode,
     type FutureNode,

@@ -10,7 +10,8 @@
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { isInterruptedClusterDestroy, isErased, planAfterClusterDestroy } from "../../decide/removal/last-controller";
+import { isErased } from "../../decide/identity/unclaimed-host";
+import { isInterruptedClusterDestroy, planAfterClusterDestroy } from "../../decide/removal/last-controller";
 import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";

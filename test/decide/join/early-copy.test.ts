@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
-    isUnclaimed,
     risksLeakingCredentials,
     planUpgradePreparation,
     shouldCopyBinaryEarly,
 } from "../../../provider/decide/join/early-copy";
+import { isUnclaimed } from "../../../provider/decide/identity/unclaimed-host";
 import { completeInputs } from "../../../provider/inputs/check";
 import { BINARY, blankHost, marker, workerHost } from "../build";
 
