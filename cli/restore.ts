@@ -3,6 +3,7 @@ import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
 import { formatCount, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
+import { storedBundlePath } from "../provider/model/recovery/backups";
 import { MKE_RESTORE_WARNING } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
 import { PASSPHRASE_ENV_VAR } from "./backup";
@@ -136,8 +137,8 @@ function listWarnings({ backup, plan }: RestorePreview): string[] {
         backup.mke && MKE_RESTORE_WARNING,
         // Bundles are archives of container images. A backup may list them without containing them.
         ...backup.omittedBundles.map(
-            ({ path, sha256 }) =>
-                `the backup omits ${path}, and no copy was found. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as bundles/${sha256}.tar beside the archive`,
+            (bundle) =>
+                `the backup omits ${bundle.path}, and no copy was found. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as ${storedBundlePath(bundle)} beside the archive`,
         ),
         externalHost !== undefined &&
             `${externalHost} (spec.api.externalAddress) must lead to ${host} before you confirm`,

@@ -12,10 +12,10 @@ import { type Log, prefixedLog } from "../basics/log";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { RestorePlan } from "../decide/backups/plan-restore";
 import { isProbed } from "../decide/backups/restore-hosts";
-import type { StoredFile } from "../model/recovery/backups";
+import { storedBundlePath, type StoredFile } from "../model/recovery/backups";
 import type { BackupFacts } from "../model/recovery/restore";
 import { sha256OfInput } from "../stages/files/managed-files";
-import { BUNDLE_DIRECTORY } from "../stages/membership/backup-archive";
+import { BACKUP_DIRECTORY } from "../stages/membership/backup-archive";
 import type { Survey } from "./survey";
 
 /** A file that may have a bundle's content. Without a `host`, it is on this machine. */
@@ -56,17 +56,17 @@ export async function findStoredBundles(
 
 /** Beside the local archive, beside a controller's archives, or on any node that still has the bundle from `files`. */
 function listSources(
-    { sha256 }: StoredFile,
+    bundle: StoredFile,
     { target, others }: Survey,
     archivePath: string,
     openHost: HostOpener,
 ): Source[] {
     const remoteSources = [target, ...others.filter(isProbed)].flatMap(({ inputs, host: { files = {} } }) => {
-        const storedPaths = inputs.role === "worker" ? [] : [`${BUNDLE_DIRECTORY}/${sha256}.tar`];
-        const paths = [...storedPaths, ...Object.keys(files).filter((path) => files[path]?.sum === sha256)];
+        const storedPaths = inputs.role === "worker" ? [] : [`${BACKUP_DIRECTORY}/${storedBundlePath(bundle)}`];
+        const paths = [...storedPaths, ...Object.keys(files).filter((path) => files[path]?.sum === bundle.sha256)];
         return paths.map((path) => ({ host: openHost(inputs.host, inputs.connection), path }));
     });
-    const localPath = join(dirname(archivePath), "bundles", `${sha256}.tar`);
+    const localPath = join(dirname(archivePath), storedBundlePath(bundle));
     return existsSync(localPath) ? [{ path: localPath }, ...remoteSources] : remoteSources;
 }
 

@@ -23,6 +23,11 @@ export interface StoredFile {
     readonly sha256: string;
 }
 
+/** Where the copy of an omitted image bundle is, relative to the archive's directory. backup.sh uses the same name. */
+export function storedBundlePath({ sha256 }: Pick<StoredFile, "sha256">): string {
+    return `bundles/${sha256}.tar`;
+}
+
 export interface StoredArchive extends StoredFile {
     /** The image bundles that are stored beside the archive instead of in it. */
     readonly bundles?: readonly StoredFile[];

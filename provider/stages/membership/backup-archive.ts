@@ -17,8 +17,6 @@ const STAGE = "backing up";
 
 /** Where a controller stores backups. Neither `k0s reset` nor the cleanup after it removes this directory. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
-/** Holds the image bundles of the backups before upgrades, each as `<sha256>.tar`. */
-export const BUNDLE_DIRECTORY = `${BACKUP_DIRECTORY}/bundles`;
 /** How many archives are kept in `BACKUP_DIRECTORY`, besides the first of the current Pulumi run (safety.md 23). */
 const BACKUPS_KEPT = 5;
 
@@ -44,6 +42,8 @@ type BackupOperation = Pick<Operation, "cluster" | "log" | "nodeName"> & {
     readonly inputs: Pick<NodeInputs, "backup">;
 };
 
+type ArchiveStorage = Pick<BackupRequest, "keep" | "protectedArchive"> & { readonly bundles: "copy" | "include" };
+
 /**
  * Takes a backup and leaves it on the helper: the controller through which the operation accesses the cluster. The name
  * is `<time>-<node>-<before|after>-<change>.tar.gz`, by the helper's clock.
@@ -54,8 +54,13 @@ export async function backUpOnHelper(
     deadline: Deadline,
 ): Promise<HostedArchive> {
     const { backups, cluster } = operation;
-    const retention = { keep: BACKUPS_KEPT, protectedArchive: backups.firstArchive?.path };
-    const { path, size, sha256, bundles } = await createArchive(operation, trigger, retention, deadline);
+    const storage: ArchiveStorage = {
+        keep: BACKUPS_KEPT,
+        protectedArchive: backups.firstArchive?.path,
+        // Compressing the bundles would delay the upgrade.
+        bundles: trigger.change === "upgrade" ? "copy" : "include",
+    };
+    const { path, size, sha256, bundles } = await createArchive(operation, trigger, storage, deadline);
     const archive = { path, size, sha256, bundles, host: cluster.helperController };
     backups.firstArchive ??= archive;
     return archive;
@@ -80,7 +85,8 @@ export async function backUpToDirectory(
     const { inputs, cluster, nodeName } = operation;
     const localDirectory = new LocalDirectory(directory, "backup.directory", STAGE);
     await localDirectory.prepare();
-    const archive = await createArchive(operation, trigger, { keep: 0 }, deadline);
+    // A downloaded archive must outlive the controller, so it cannot rely on copies of the bundles there.
+    const archive = await createArchive(operation, trigger, { keep: 0, bundles: "include" }, deadline);
     try {
         await localDirectory.requireSpace(archive.size);
         const { content } = await cluster.helperController.openFile(archive.path, deadline);
@@ -104,22 +110,20 @@ export async function backUpToDirectory(
 async function createArchive(
     { cluster, log, nodeName }: BackupOperation,
     { when, change, newBundles }: BackupTrigger,
-    retention: Pick<BackupRequest, "keep" | "protectedArchive">,
+    storage: ArchiveStorage,
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helperController, helperControllerFacts, config } = cluster;
     const { clusterId, caFingerprint, k0sVersion } = helperControllerFacts;
-    // Compressing the bundles would delay the upgrade. A downloaded archive must outlive the controller, however.
-    const copiesBundles = change === "upgrade" && retention.keep > 0;
     const archive = await helperController.backUp(
         {
             k0sPath: await cluster.locateBinary(deadline),
             dataDir: helperControllerFacts.dataDir,
             directory: BACKUP_DIRECTORY,
             name: `${nodeName}-${when}-${fileNamePart(change)}`,
-            ...retention,
+            ...storage,
             files: await listReferencedPaths(helperController, config, helperControllerFacts.dataDir, deadline),
-            bundles: isMembershipChange(change) ? "omit" : copiesBundles ? "copy" : "include",
+            bundles: isMembershipChange(change) ? "omit" : storage.bundles,
             newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },

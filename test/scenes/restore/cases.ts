@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { BUNDLE_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
@@ -15,6 +14,7 @@ const THREE = ["c1", "c2", "c3"];
 const VOLUME = "/srv/volume/file";
 const WITH_WORKER = { workers: ["w1"] };
 const IMAGES = "/var/lib/k0s/images";
+const BUNDLE_DIRECTORY = "/var/lib/pulumi-mke/backups/bundles";
 
 const bundleOf = (version: string) => ({ [`${IMAGES}/bundle.tar`]: { content: version } });
 
