@@ -172,15 +172,24 @@ function runOf(set) {
 
 /** The tests of `test:integration` and `test:long`, as jobs of .ci/queue.cjs. All shards but 0 are extra. */
 function ciJobs() {
-    return allTests()
-        .filter((name) => isIntegration(name) || hasLong(name))
-        .flatMap((name) => {
-            const command = `mocha dist/test/${name}${isIntegration(name) ? "" : ` -g ${LONG}`}`;
-            const count = SHARDS[name];
-            if (count === undefined) return `tests ${command}`;
-            const jobOf = (index) => `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index}/${count} ${command}`;
-            return [...Array(count + 1).keys()].map(jobOf);
+    const names = allTests().filter((name) => isIntegration(name) || hasLong(name));
+    const commandOf = (batch) =>
+        `mocha ${batch.map((name) => `dist/test/${name}`).join(" ")}${isIntegration(batch[0]) ? "" : ` -g ${LONG}`}`;
+    const shardsOf = (name) =>
+        Array.from({ length: SHARDS[name] + 1 }, (_, index) => {
+            return `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index}/${SHARDS[name]} ${commandOf([name])}`;
         });
+    const batches = batchesOf(names.filter((name) => !(name in SHARDS)));
+    return [
+        ...names.filter((name) => name in SHARDS).flatMap(shardsOf),
+        ...batches.map((batch) => `tests ${commandOf(batch)}`),
+    ];
+}
+
+/** The files of a folder share a process, which saves each the time to load and compile the provider. */
+function batchesOf(names) {
+    const keyOf = (name) => (isIntegration(name) ? dirname(name) : `${LONG} ${name.split("/")[0]}`);
+    return [...new Set(names.map(keyOf))].map((key) => names.filter((name) => keyOf(name) === key));
 }
 
 module.exports = { ciJobs, runOf };

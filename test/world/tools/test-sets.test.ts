@@ -39,8 +39,8 @@ describe("the test sets", () => {
 
     it("have a required CI job for each file of the integration and long tests", () => {
         const { ciJobs } = requireFromRoot("./build/test-sets.cjs") as { ciJobs: () => string[] };
-        const jobFiles = ciJobs().flatMap((job) => /^tests .*mocha (\S+)/.exec(job)?.[1] ?? []);
-        assert.deepEqual(new Set(jobFiles), new Set([...integration.spec, ...long.spec]));
+        const jobFiles = ciJobs().flatMap((job) => (job.startsWith("tests ") ? (job.match(/dist\S+/g) ?? []) : []));
+        assert.deepEqual(jobFiles.sort(), [...new Set([...integration.spec, ...long.spec])].sort());
     });
 
     it("assign each test file to exactly one set, except for the lab and package tests", () => {
