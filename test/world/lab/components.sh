@@ -3,10 +3,11 @@
 #   components.sh DIR [NAME...]      NAME: etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet
 # Optional names: openrc (Debian's packages, unpacked in DIR/openrc), openssh (from conda-forge, in DIR/openssh), and for the
 # default cluster kube-proxy, konnectivity-server, konnectivity-agent, coredns and traefik (the last two from conda-forge).
+# packaged-kube-apiserver takes kube-apiserver from conda-forge, whose release is older than the lab needs.
 # K8S_VERSION, ETCD_VERSION and KONNECTIVITY_VERSION select the releases. Binaries that exist in DIR are not rebuilt.
 # With an empty cache on 2 cores, etcd takes 45 s, kube-apiserver 4 min, and the other Kubernetes binaries 2 min.
 set -euo pipefail
-[ $# -ge 1 ] || { sed -n 2,7p "$0"; exit 2; }
+[ $# -ge 1 ] || { sed -n 2,8p "$0"; exit 2; }
 mkdir -p "$1"
 DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.36.3} ETCD=${ETCD_VERSION:-3.6.14} KONNECTIVITY=${KONNECTIVITY_VERSION:-0.36.0}
 shift
@@ -15,12 +16,13 @@ trap 'rm -rf "$W"' EXIT
 mkdir "$W/out"
 export CGO_ENABLED=0 GOFLAGS=-buildvcs=false
 
-etcd=() kube=() konnectivity=() conda=() openrc="" openssh=""
+etcd=() kube=() konnectivity=() conda=() apiserver="" openrc="" openssh=""
 for n in "${@:-etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet}"; do
   for m in $n; do
     [ ! -e "$DIR/$m" ] || continue
     case $m in
       etcd | etcdctl) etcd+=("$m") ;;
+      packaged-kube-apiserver) [ -e "$DIR/kube-apiserver" ] || apiserver=yes ;;
       kube*) kube+=("$m") ;;
       konnectivity-server | konnectivity-agent) konnectivity+=("${m#*-}") ;;
       coredns | traefik) conda+=("$m") ;;
@@ -93,6 +95,11 @@ fi
 if [ ${#conda[@]} -gt 0 ]; then
   quiet micromamba create -y -q -p "$W/conda" -c conda-forge "${conda[@]}"
   for n in "${conda[@]}"; do install -s "$W/conda/bin/$n" "$DIR/$n"; done
+fi
+
+if [ -n "$apiserver" ]; then
+  quiet micromamba create -y -q -p "$W/kubernetes" -c conda-forge 'kubernetes-server>=1.34'
+  install "$W/kubernetes/bin/kube-apiserver" "$DIR/kube-apiserver"
 fi
 
 if [ -n "$openrc" ]; then

@@ -141,6 +141,13 @@ describe(".ci/run", () => {
         assert.doesNotMatch(output, /npm test/);
     });
 
+    it("starts no job if the servers, which are built in the background, fail later than the build", () => {
+        writeFileSync(join(folder, "test/world/lab/components.sh"), "sleep 0.5; exit 1");
+        const { status, output } = run();
+        assert.equal(status, 1);
+        assert.doesNotMatch(output, /started/);
+    });
+
     it("fails if the test files cannot be listed", () => {
         rmSync(join(folder, "build/test-sets.cjs"));
         assert.equal(run().status, 1);
