@@ -62,6 +62,13 @@ export class Announcements {
         return this.announced.get(host)?.includes(kind) === true;
     }
 
+    /** True if the resource's update has warned that its repair needs more than was announced. */
+    isRepairDeferred(name: string): boolean {
+        return this.lines.some(
+            (line) => line.startsWith(`${name}: warning: update deferred: `) && line.includes("has not announced"),
+        );
+    }
+
     /** The lines in which `diff` has described the host's node. */
     effectsOn(host: SimHost): string[] {
         return this.lines.filter(

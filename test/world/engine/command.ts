@@ -13,6 +13,8 @@ export interface Outcome {
     readonly error: Error | undefined;
     /** The update only stored its inputs, and its outputs report the host as unreachable. */
     readonly isStoredOnly?: boolean;
+    /** The update found drift that the state lacked, and warned that it leaves the repair to the next run (safety.md 42). */
+    readonly defersNewDrift?: boolean;
 }
 
 export interface UpOptions {

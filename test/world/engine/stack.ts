@@ -1,4 +1,5 @@
 /** Simulates the Pulumi engine: the same provider calls in the same order, and the state that the engine stores. */
+import { parseStoredDrift } from "../../../provider/model/drift";
 import { nodeKindOf } from "../../../provider/model/inputs";
 import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import type { NodeProvider } from "../../../provider/node-provider";
@@ -391,7 +392,8 @@ export class Stack {
         if (after !== before) this.store(step, after);
         if (error === undefined && after !== undefined) command.seenOutputs.push([node, after.outs]);
         const isStoredOnly = method === "update" && this.state.get(node)?.outs["status"] === "unreachable";
-        command.outcomes.push({ node, method, error, isStoredOnly });
+        const defersNewDrift = command.announcements.isRepairDeferred(node) && hasNewDrift(before?.outs, after?.outs);
+        command.outcomes.push({ node, method, error, isStoredOnly, defersNewDrift });
         if (error !== undefined) command.options.onFailure?.();
         return error === undefined;
     }
@@ -412,4 +414,10 @@ export class Stack {
 function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {
     if (name === "token") return process.joinToken;
     return name.endsWith("-bootstrap") ? process.bootstrap : process.providers[nodeKindOf(role)];
+}
+
+/** The note that an update was deferred does not count as drift of the node. */
+function hasNewDrift(before: RawObject = {}, after: RawObject = {}): boolean {
+    const known = parseStoredDrift(before).map(({ message }) => message);
+    return parseStoredDrift(after).some(({ kind, message }) => kind !== "update-deferred" && !known.includes(message));
 }

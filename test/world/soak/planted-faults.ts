@@ -435,6 +435,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         seed: 5,
     },
     {
+        title: "an update defers a repair that its diff has announced",
+        patches: [stub("decide/rollout/update-impact", "announcedImpact", 'return "none";')],
+        focus: { ...WITH_WORKERS, faults: /its Node deleted/ },
+    },
+    {
         title: "drift is stored but not printed",
         patches: [stub("run/print-drift", "printDrift", "return;")],
         focus: { days: "^none refresh", drift: /^The binary has another version/ },

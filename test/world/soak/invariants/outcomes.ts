@@ -12,7 +12,10 @@ import { errorViolations } from "./errors";
  */
 export const RESTORE_RESOURCE = /If this resource was deleted from the program, restore it with the new list/;
 
-/** A step that succeeds has done all of its work, and a provider that resumes after a suspension does not undo that work. */
+/**
+ * A step that succeeds has done all of its work, and a provider that resumes after a suspension does not undo that work.
+ * An update must not run a repair that its `diff` could not announce, so the work of that repair is due in the next update.
+ */
 export function successesAreComplete(checker: Checker): Invariant {
     const { sim, faults } = checker;
     /** The latest successful step of each node. A later fault or kill invalidates the entry. */
@@ -21,13 +24,13 @@ export function successesAreComplete(checker: Checker): Invariant {
     return {
         afterCommand(outcomes, isUndisturbed) {
             for (const outcome of outcomes) {
-                const { node, method, error, isStoredOnly = false } = outcome;
+                const { node, method, error, isStoredOnly = false, defersNewDrift = false } = outcome;
                 const host = sim.getHost(node);
                 successes.delete(node);
                 if (error !== undefined || method === "read") continue;
                 if (method !== "delete" && faults.foreignNodes.get(host)?.mayBeAdopted === true)
                     faults.foreignNodes.delete(host);
-                if (!isUndisturbed || isStoredOnly) continue;
+                if (!isUndisturbed || isStoredOnly || defersNewDrift) continue;
                 checkSuccess(outcome, "after", checker);
                 successes.set(node, { outcome, faultCount: faultCount() });
             }
