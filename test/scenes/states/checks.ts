@@ -1,5 +1,6 @@
 /** What must be true of the simulation, with or without the real engine. */
 import assert from "node:assert/strict";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { Simulation } from "../../world/sim";
 import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
 import { drainRecordsOf } from "./recording";
@@ -8,6 +9,12 @@ import { CUSTOM, type StateScenario } from "./scenes";
 /** The machines whose nodes were not ready when the state was recorded. */
 export function troubledIn({ status }: StateScenario): string[] {
     return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
+}
+
+/** The recorded outputs after a refresh. Releases up to 0.12.0 did not store that starting a stopped k0s disrupts nothing. */
+export function afterRefresh({ stopped }: StateScenario, recorded: RawObject): RawObject {
+    const isStopped = stopped.some((machine) => machine === recorded["nodeName"]);
+    return isStopped ? { repairImpact: "none", ...recorded } : recorded;
 }
 
 export function assertRunning(sim: Simulation, scene: StateScenario): void {

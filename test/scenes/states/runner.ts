@@ -5,7 +5,7 @@ import type { Simulation } from "../../world/sim";
 import { serveCases } from "../../world/engine/forked-cases";
 import { register } from "../../world/engine/sdk-program";
 import { type Outcome, Stack } from "../../world/engine/stack";
-import { assertErased, assertRunning, troubledIn } from "./checks";
+import { afterRefresh, assertErased, assertRunning, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
@@ -46,17 +46,16 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
         const { program, dependencies } = await register(stack.name, declare, "mke");
         return summary(await stack.up(program, { dependencies })).sort();
     };
-    // Releases up to 0.12.0 did not store what a repair does.
-    const outputs = () => [...stack.state].map(([name, { outs }]) => [name, { repairImpact: "none", ...outs }]);
+    const outputs = () => [...stack.state].map(([name, { outs }]) => [name, outs] as const);
     const statuses = () =>
         Object.keys(scene.status).map((one) => stack.state.get(resourceOf(scene, one))?.outs["status"]);
     for (const stopped of scene.stopped) sim.getHost(stopped).stopService();
     const [stored, troubled] = [new Map(stack.state), troubledIn(scene)];
     assert.deepEqual(statuses(), Object.values(scene.status));
 
-    const before = outputs();
+    const expected = outputs().map(([name, outs]) => [name, afterRefresh(scene, outs)]);
     assert.deepEqual(errorsOf(await stack.refresh()), []);
-    assert.deepEqual(outputs(), before, "a refresh finds what was recorded");
+    assert.deepEqual(outputs(), expected, "a refresh finds what was recorded");
 
     for (const [name, kept] of stored) stack.state.set(name, kept);
     const deletes = pendingDeletesOf(scene).map((name) => `delete ${name}`);

@@ -11,7 +11,7 @@ import { controller, newRun, worker } from "../../world/support/provider";
 import { skipWithout } from "../../world/support/prerequisites";
 import { installPlugin } from "../e2e/remote-cluster";
 import { TIME_LIMIT } from "../e2e/scene";
-import { assertErased, troubledIn } from "./checks";
+import { afterRefresh, assertErased, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, outputsIn, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording, releases } from "./recording";
@@ -116,7 +116,8 @@ async function check(engine: Engine, sim: Simulation, scene: StateScenario): Pro
     for (const form of formsOf(scene))
         assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), previewed, form);
     assert.deepEqual(await engine.refresh(), { ...changes, same: changes.same + pendingDeletesOf(scene).length });
-    assert.deepEqual(await outputs(), recorded);
+    const expected = recorded.map((outs) => afterRefresh(scene, outs));
+    assert.deepEqual(await outputs(), expected);
 
     if (scene.components === "lists") {
         await assert.rejects(engine.destroy(), /minControllers|onDestroy/);
