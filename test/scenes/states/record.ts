@@ -7,7 +7,8 @@ import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
 import { installPlugin } from "../e2e/remote-cluster";
-import { compactRecordings, isRecorded, recordingOf, writeRecording } from "./recording";
+import { storeKeys } from "./decrypt";
+import { allRecorded, compactRecordings, isRecorded, readRecording, recordingOf, writeRecording } from "./recording";
 import {
     declareComponents,
     pendingDeletesOf,
@@ -94,6 +95,7 @@ async function main(): Promise<void> {
         if (!isRecorded(release, name)) process.stdout.write(`${await record(pulumi, release, name)}\n`);
     }
     compactRecordings();
+    storeKeys(allRecorded().map((recorded) => readRecording(recorded.release, recorded.name).state));
 }
 
 main().catch((error: unknown) => {

@@ -6,6 +6,7 @@ import type { Simulation } from "../../world/sim";
 import { ForkedCases } from "../../world/engine/forked-cases";
 import { register } from "../../world/engine/sdk-program";
 import { Engine } from "../../world/support/engine";
+import { setEnvironment } from "../../world/support/environment";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { controller, newRun, worker } from "../../world/support/provider";
 import { skipWithout } from "../../world/support/prerequisites";
@@ -28,6 +29,13 @@ import {
 } from "./scenes";
 
 describe("a recorded state has no changes for the nodes that are ready", () => {
+    // These tests start no machines. The engine's tests below cover the live preview.
+    let restoreEnvironment: () => void;
+    before(() => {
+        restoreEnvironment = setEnvironment({ PULUMI_MKE_PREVIEW: "offline" });
+    });
+    after(() => restoreEnvironment());
+
     for (const { release, name } of allRecorded()) {
         it(`${release}, ${name}`, async () => {
             const scene: StateScenario = SCENES[name];
