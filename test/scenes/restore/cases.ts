@@ -18,6 +18,18 @@ const BUNDLE_DIRECTORY = "/var/lib/pulumi-mke/backups/bundles";
 
 const bundleOf = (version: string) => ({ [`${IMAGES}/bundle.tar`]: { content: version } });
 
+/** Bootstraps c1 at the first version and upgrades it to the second, each with its own bundle at the same path. */
+async function upgradeWithBundle(
+    site: BootstrapFixture,
+    versions: readonly [string, string],
+    options: BootstrapUpOptions = {},
+): Promise<void> {
+    for (const version of versions) {
+        publishRelease(site.sim, version);
+        await site.up(["c1"], { ...options, upgrade: "in-place", k0s: { version }, files: bundleOf(version) });
+    }
+}
+
 /** Returns whether the worker was reset. */
 async function undoUpgrade(
     site: BootstrapFixture,
@@ -111,10 +123,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         async play(site: BootstrapFixture, recovery: Recovery) {
             const { sim } = site;
             const [from, to] = [K0S_VERSION, "v1.36.4+k0s.0"];
-            for (const version of [from, to]) {
-                publishRelease(sim, version);
-                await site.up(["c1"], { upgrade: "in-place", k0s: { version }, files: bundleOf(version) });
-            }
+            await upgradeWithBundle(site, [from, to]);
             recovery.fetchBackup();
             const c1 = sim.getHost("c1");
             const [copy] = c1.files.list(BUNDLE_DIRECTORY);
@@ -136,10 +145,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         title: "refuses before any change if the backup's bundle would overwrite a user's file @long",
         async play(site, recovery) {
             const { sim } = site;
-            for (const version of [K0S_VERSION, "v1.36.4+k0s.0"]) {
-                publishRelease(sim, version);
-                await site.up(["c1"], { upgrade: "in-place", k0s: { version }, files: bundleOf(version) });
-            }
+            await upgradeWithBundle(site, [K0S_VERSION, "v1.36.4+k0s.0"]);
             recovery.fetchBackup();
             sim.getHost("c1").stopService();
             await site.wait();
@@ -163,16 +169,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             const [from, to] = [K0S_VERSION, "v1.36.4+k0s.0"];
             const isLocal = place === "the directory of the archive";
             const pool = { k0s: { version: from }, files: isLocal ? {} : bundleOf(from) };
-            for (const version of [from, to]) {
-                publishRelease(sim, version);
-                await site.up(["c1"], {
-                    ...WITH_WORKER,
-                    pool,
-                    upgrade: "in-place",
-                    k0s: { version },
-                    files: bundleOf(version),
-                });
-            }
+            await upgradeWithBundle(site, [from, to], { ...WITH_WORKER, pool });
             recovery.fetchBackup();
             const c1 = sim.getHost("c1");
             mkdirSync(recovery.folder.file("bundles"));

@@ -2,15 +2,15 @@ import { createDecipheriv, pbkdf2Sync } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";
-import { type RawObject, objectOrEmpty, stringify } from "../../../provider/model/raw-object";
+import { type RawObject, objectAt, objectOrEmpty, stringify } from "../../../provider/model/raw-object";
 import { PASSPHRASE } from "../../world/support/engine-backend";
-import { root } from "../../world/support/root";
+import { FOLDER } from "./recording";
 
 /** The parameters of Pulumi's passphrase secrets provider: PBKDF2 with SHA-256, and AES-256-GCM. */
 const [ITERATIONS, KEY_BYTES, TAG_BYTES] = [1_000_000, 32, 16];
 
 /** The key for each recorded salt, because deriving one takes a second. AES-GCM rejects a wrong key. */
-const KEYS_FILE = join(root, "test", "scenes", "states", "keys.json");
+const KEYS_FILE = join(FOLDER, "keys.json");
 const keys = JSON.parse(readFileSync(KEYS_FILE, "utf8")) as Record<string, string>;
 
 export function storeKeys(states: readonly Deployment[]): void {
@@ -19,9 +19,7 @@ export function storeKeys(states: readonly Deployment[]): void {
 }
 
 function keyOf({ deployment }: Deployment): Buffer {
-    const [salt] = partsOf(
-        objectOrEmpty(objectOrEmpty(objectOrEmpty(deployment)["secrets_providers"])["state"])["salt"],
-    );
+    const [salt] = partsOf(objectAt(deployment, "secrets_providers", "state")["salt"]);
     const derive = (): string => pbkdf2Sync(PASSPHRASE, salt, ITERATIONS, KEY_BYTES, "sha256").toString("hex");
     return Buffer.from((keys[salt.toString("hex")] ??= derive()), "hex");
 }

@@ -9,7 +9,7 @@ import { root } from "../../world/support/root";
 import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
 import { parseWithShared, type SharedValues, shareRepeats } from "./shared-values";
 
-const FOLDER = join(root, "test", "scenes", "states");
+export const FOLDER = join(root, "test", "scenes", "states");
 const SHARED_FILE = join(FOLDER, "shared.json");
 /** What a removal looks at or takes away outside k0s's data directory. */
 const MARKER = "/etc/pulumi-mke/node.json";
