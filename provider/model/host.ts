@@ -67,6 +67,8 @@ export interface HostFacts {
     readonly selinux: "enforcing" | "permissive" | "disabled";
     /** Set if SELinux is enabled and `semanage` or `restorecon` is not installed. */
     readonly missingSelinuxTools?: readonly string[];
+    /** SELinux is enabled, and its policy lacks the types of `container-selinux`. */
+    readonly lacksContainerPolicy?: true;
     readonly init: "systemd" | "openrc" | "other";
     readonly binary: K0sBinary | undefined;
     readonly units: { readonly controller: UnitFacts | undefined; readonly worker: UnitFacts | undefined };

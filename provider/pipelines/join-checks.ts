@@ -19,6 +19,7 @@ import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
 import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
+import { checkContainerPolicy } from "../stages/files/label-selinux";
 import { checkFiles } from "../stages/files/managed-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
@@ -63,6 +64,7 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
  */
 const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "preflight", requiredAccess: "host", steps: () => preflight },
+    { name: "SELinux's policy", requiredAccess: "host", steps: () => checkContainerPolicy },
     { name: "images", requiredAccess: "cluster", requiredInputs: ["files"], steps: () => logMissingImageBundle },
     { name: "versions", requiredAccess: "cluster", steps: () => checkVersionsToInstall },
     { name: "etcd's upgrade", requiredAccess: "cluster", steps: etcdUpgradeChecks },

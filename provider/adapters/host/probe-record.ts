@@ -20,6 +20,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     clock: "once",
     selinux: "once",
     "selinux-tool-missing": "many",
+    "selinux-policy": "maybe",
     init: "once",
     "unit-controller": "maybe",
     "unit-controller-command-b64": "maybe",

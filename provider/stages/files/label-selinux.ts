@@ -3,6 +3,8 @@ import { type NodePaths, selinuxPaths, selinuxRules } from "../../decide/host/se
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
+import { hasHook } from "../hooks";
+import { hostRefusal } from "../refusal";
 import type { InstallContext, HostContext } from "../operation";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
 import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
@@ -37,6 +39,15 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
     );
     return `${hostFacts.selinux}, ${formatCount(rulesToAdd.length, "rule")} added`;
 });
+
+/** Refuses a join whose labelling would fail. Only warns if `hooks.beforeAdd` may install the package first. */
+export function checkContainerPolicy(operation: InstallContext): void {
+    if (!canLabel(operation) || operation.hostFacts.lacksContainerPolicy !== true) return;
+    const what = "SELinux is enabled, but the host lacks the package container-selinux, whose labels k0s requires";
+    const advice = "Install it in the image, the user data or `hooks.beforeAdd`.";
+    if (!hasHook(operation, "beforeAdd")) throw hostRefusal(operation, { stage: "pre-flight", what, advice });
+    operation.log.warn(`${what}. The join fails unless \`hooks.beforeAdd\` installs it.`);
+}
 
 /** Relabels the binaries that k0s unpacked at its first start, which have inherited their directory's label. */
 export const relabelSelinux = onlyIf(

@@ -86,6 +86,13 @@ selinux() {
     esac
 }
 
+# container-selinux adds its types to the policy's file contexts. grep exits with 2 if it cannot tell.
+container_policy() {
+    code=0
+    grep -q -s container_runtime_exec_t /etc/selinux/*/contexts/files/file_contexts || code=$?
+    [ "$code" != 1 ] || emit selinux-policy missing
+}
+
 init_system() {
     if has_systemd; then
         printf systemd
@@ -121,6 +128,7 @@ machine() {
     for tool in semanage restorecon; do
         [ "$selinux_mode" = disabled ] || have "$tool" || emit selinux-tool-missing "$tool"
     done
+    [ "$selinux_mode" = disabled ] || container_policy
     emit init "$(init_system)"
 }
 

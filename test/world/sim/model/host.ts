@@ -27,6 +27,8 @@ export interface HostOptions {
     /** The version that etcd reports. Default: the version that the host's k0s embeds. */
     readonly etcd?: string;
     readonly selinux?: "enforcing" | "permissive" | "disabled";
+    /** What is installed for SELinux: `tools` are semanage and restorecon, and `policy` adds container-selinux. Default: nothing. */
+    readonly selinuxPackages?: "tools" | "policy";
     readonly init?: "systemd" | "openrc" | "other";
     /** The seconds by which the host's clock is ahead. */
     readonly clockSkew?: number;

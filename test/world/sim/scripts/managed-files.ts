@@ -90,13 +90,16 @@ export const MANAGED_FILE_SCRIPTS = {
         for (const path of args.lines("DIRECTORIES")) files.rmdirIfEmpty(path);
     },
 
-    /** Both SELinux scripts always fail, because no simulated host has the SELinux tools. */
-    "selinux-rules"() {
+    /** The simulation keeps no rules and no labels. */
+    "selinux-rules"({ options }) {
+        if (options.selinuxPackages !== undefined) return "";
         throw new ScriptFailure("semanage is not installed on the host: install policycoreutils-python-utils");
     },
 
-    "selinux-label"() {
-        throw new ScriptFailure("semanage: not found");
+    "selinux-label"({ options }, args): undefined {
+        if (options.selinuxPackages === undefined) throw new ScriptFailure("semanage: not found");
+        if (options.selinuxPackages === "tools" && args.get("CHANGES").includes("container_"))
+            throw new ScriptFailure("Type container_runtime_exec_t is invalid, must be a file or device type");
     },
 
     /** Lists the systemd services that run the binary `PROGRAM`. */

@@ -66,7 +66,7 @@ export const probe: ScriptHandler = (host, args) => {
 
 function machineFacts(host: SimHost, dataDir: string): Facts {
     const { arch = "amd64", cpus, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
-    const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
+    const { cgroup = 2, selinux = "disabled", selinuxPackages, init = "systemd", clockSkew = 0 } = host.options;
     return {
         "machine-id": host.machineId,
         "boot-id": host.bootId,
@@ -80,7 +80,8 @@ function machineFacts(host: SimHost, dataDir: string): Facts {
         "disk-free-kib": (host.volumes.get(dataDir) ?? diskFreeMiB) * 1024,
         clock: Math.floor(Date.now() / 1000) + host.world.clockSkew + clockSkew,
         selinux,
-        "selinux-tool-missing": selinux === "disabled" ? undefined : "semanage",
+        "selinux-tool-missing": selinux === "disabled" || selinuxPackages ? undefined : "semanage",
+        "selinux-policy": selinuxPackages === "tools" ? "missing" : undefined,
         init,
     };
 }
