@@ -25,6 +25,7 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "broken-installation": "k0s is stopped, damaged or uninstalled",
     "system-pods": "A node fails a health check",
     workloads: "Applications did not recover from a drain, or a volume would be stranded",
+    "undeclared-settings": "A successor lacks a setting",
     "version-mismatch": "k0s versions differ or are incompatible",
     "upgrade-refused": "An upgrade failed its checks and did not start",
     "upgrade-failed": "An upgrade stopped at a node",

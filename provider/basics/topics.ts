@@ -23,6 +23,7 @@ export const TOPICS = [
     "broken-installation",
     "system-pods",
     "workloads",
+    "undeclared-settings",
     "version-mismatch",
     "upgrade-refused",
     "upgrade-failed",

@@ -157,7 +157,11 @@ export interface NodeObject {
     /** Undefined if the kubelet has not reported its port. */
     readonly kubeletPort: number | undefined;
     readonly kubeletVersion?: string;
+    /** `spec.providerID`, which a cloud controller sets. */
+    readonly providerId?: string;
     readonly labels: Readonly<Record<string, string>>;
+    /** The keys of the labels that were set with kubectl, according to `managedFields`. Absent if there are none. */
+    readonly kubectlLabels?: readonly string[];
     readonly annotations: Readonly<Record<string, string>>;
     readonly taints: readonly NodeTaint[];
     readonly resourceVersion: string;

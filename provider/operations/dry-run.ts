@@ -47,6 +47,7 @@ import type { Action } from "../run/in-flight";
 import type { Run } from "../run/run";
 import { readVersionFacts } from "../stages/checks/check-versions";
 import type { Operation } from "../stages/operation";
+import { undeclaredWarning } from "../stages/undeclared/warn";
 import type { NodeOutputs } from "../state/outputs";
 import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin, type FutureJoin } from "./create/simulate-join";
 import { recordJoiningMachine } from "./create/join";
@@ -136,13 +137,22 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
     const { create, existingNodePlans } = result;
-    const warnings = await probeClusterWarnings(session, result.facts);
+    const warnings = [
+        ...(await probeClusterWarnings(session, result.facts)),
+        ...(existingNodePlans === undefined ? [] : await probeUndeclared(session, result.facts)),
+    ];
     const checkedResult = { ...result, warnings, create: await checkPlan(create), existingNodePlans };
     if (existingNodePlans === undefined) return checkedResult;
     const update = await checkPlan<CreateOrUpdatePlan>(existingNodePlans.update);
     const deletePlan = existingNodePlans.remove;
     const remove = deletePlan.kind === "remove" ? await checkPlan(deletePlan) : deletePlan;
     return { ...checkedResult, existingNodePlans: { ...existingNodePlans, update, remove } };
+}
+
+async function probeUndeclared(session: Session, facts: Facts): Promise<string[]> {
+    const operation = operationOf({ session, facts, held: NO_LOCK });
+    const warning = facts.host && (await undeclaredWarning(operation, withHostAccess(operation, session, facts.host)));
+    return warning === undefined ? [] : [warning];
 }
 
 /**

@@ -25,6 +25,7 @@ import {
 import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
+import { checkSuccessorSettings } from "../stages/undeclared/check-successors";
 import type { DrainRecord } from "../model/drains/workloads";
 import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
@@ -126,6 +127,17 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         phases: ["cluster"],
         steps: ({ handover, isDryRun }, { node }) =>
             node && protectsWorkloads(handover) && isDryRun !== true && step(waitForNewLabels, node),
+    },
+    {
+        name: "its successors' settings",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        // A dry run has no joined successor to compare with. `preview/live-undeclared.ts` predicts that comparison.
+        steps: ({ handover, isDryRun }, { host }) =>
+            handover !== undefined &&
+            handover.kind !== "destroy" &&
+            (isDryRun !== true || handover.kind === "delete-first") &&
+            step(checkSuccessorSettings, handover, host),
     },
     { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
     {

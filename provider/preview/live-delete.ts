@@ -32,6 +32,7 @@ import { willBeReplaced } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
 import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
+import { successorsOfDropped } from "./live-undeclared";
 import { withClusterFacts } from "./live-cluster";
 import { hasNewerSchema } from "../state/migrations";
 
@@ -121,6 +122,7 @@ export async function checkDelete(
                 !unpredictedResources.includes(node.nodeName) &&
                 !mayBeClaimed(stored, run.program.nodes(), resources ?? []),
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
+            successors: isReplaced && stored ? successorsOfDropped(run, deleted.kind, stored, cluster) : undefined,
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,
             // The inputs are approximate, so a failed check is only a warning.

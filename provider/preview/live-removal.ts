@@ -21,6 +21,7 @@ import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import { announceMkeRestart, type LivePreviewContext } from "./live-report";
+import { type PlannedSuccessors, previewUndeclared } from "./live-undeclared";
 import { optionsOf } from "../model/options/defaults";
 import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles, reportRemovalObstacles } from "./live-obstacles";
 
@@ -49,6 +50,8 @@ export interface PlannedRemoval {
     /** Set if this removal first removes the dead nodes that the context permits. */
     readonly deadNodeContextOf?: (facts: Facts) => ReplacementContext;
     readonly handover: Omit<Handover, "isServing" | "successors">;
+    /** Set if new nodes join before this removal, to take over. */
+    readonly successors?: PlannedSuccessors | undefined;
 }
 
 export function removalSubject(host: string | undefined): string {
@@ -86,7 +89,11 @@ export function checkRemoval(
             successors: [],
             ...conditionOf(facts, plan),
         }),
-        use: async ({ existingNodePlans, runChecks, facts: probed }, { isOnlyController, cluster: { kube } }) => {
+        use: async ({ existingNodePlans, runChecks, facts: probed }, session) => {
+            const {
+                isOnlyController,
+                cluster: { kube },
+            } = session;
             const { host, nodeName } = probed;
             const isSilent = state === undefined && isHostSilent(probed);
             if (isSilent && inputs.onUnreachable === "fail" && failsOnObstacles)
@@ -150,6 +157,8 @@ export function checkRemoval(
                 reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
             }
             if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);
+            if (plan.kind !== "leave-alone" && removal.successors)
+                await previewUndeclared(preview, { session, facts }, removal.successors);
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             const drain = { nodeName, settings: removal.drain, isRemoval: true, inputs };

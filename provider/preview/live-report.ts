@@ -63,6 +63,8 @@ export class LiveReport {
     failure: MkeError | undefined;
     /** Repeats a dry run that the inputs of other nodes may yet decide. */
     undecidedCheck: (() => Promise<unknown>) | undefined;
+    /** Returns undefined until the inputs of other nodes are known. */
+    private findPendingWarnings: (() => readonly string[] | undefined) | undefined;
 
     readonly name: string;
 
@@ -74,6 +76,7 @@ export class LiveReport {
 
     /** Throws if the refusal that the first dry run has warned of is now certain. */
     async recheck(): Promise<void> {
+        if (this.findPendingWarnings !== undefined) this.warnWhenKnown(this.findPendingWarnings);
         if (this.undecidedCheck === undefined) return;
         this.log = silentLog;
         await bestEffort(this.undecidedCheck());
@@ -91,6 +94,13 @@ export class LiveReport {
 
     warn(text: string): void {
         this.log.warn(text);
+    }
+
+    /** Prints the warnings now, or in `recheck` if `find` returns undefined. */
+    warnWhenKnown(find: () => readonly string[] | undefined): void {
+        const warnings = find();
+        this.findPendingWarnings = warnings === undefined ? find : undefined;
+        warnings?.forEach((warning) => this.warn(warning));
     }
 
     /**

@@ -264,14 +264,20 @@ async function previewReplace(
         const isTentative = isRemovalTentative(previewInputs);
         // `runsLast`: unless Pulumi deletes first, it postpones the delete until all creates and updates are done.
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
-        const pendingSuccessor = { owner: old.owner, keepsVolumes: successorKeepsVolumes(old, previewInputs) };
+        const isStillDeclared = run.program.cascades.findCascade(old) === undefined;
+        const pendingSuccessor = {
+            owner: old.owner,
+            keepsVolumes: successorKeepsVolumes(old, previewInputs),
+            inputs: isStillDeclared ? resolvePreviewInputs(kind, previewInputs, { ...inputs }) : undefined,
+        };
         const handover = {
             ...(deletesFirst ? { kind: "delete-first" as const, pendingSuccessor } : { kind: "replacement" as const }),
-            isStillDeclared: run.program.cascades.findCascade(old) === undefined,
+            isStillDeclared,
         };
         const component = run.program.componentOf(parseResourceId(previewInputs));
+        const successors = deletesFirst ? undefined : { listInputs: () => [previewInputs] };
         await tryCheck(context, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
-            checkRemoval(context, { ...removal, handover, component }),
+            checkRemoval(context, { ...removal, handover, component, successors }),
         );
         earlierSteps.add({ clusterId, removedNode: old, runsLast: !deletesFirst });
     }

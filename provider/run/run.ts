@@ -54,6 +54,8 @@ class ClusterMemory {
     readonly backups: RunBackups = {};
     /** The changes of settings that this run has made on controllers. */
     readonly settingChanges: FinishedChange[] = [];
+    /** The warnings of undeclared settings that adoptions have printed, each with the first node that had them. */
+    readonly undeclaredWarnings = new Map<string, string>();
     /** This process has removed the cluster's last controller. */
     isDestroyed = false;
 }

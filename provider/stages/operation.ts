@@ -139,6 +139,8 @@ export interface JointDelete {
 export interface Peers {
     /** The other controllers that Pulumi has finished with in this run, or that need no update. "queued" adds those that await one. */
     listControllers(including?: "queued"): PeerController[];
+    /** Undefined unless Pulumi has shown that Node's resource to this run. */
+    findNode(node: NodeObject): PeerNode | undefined;
     /** Whether this run may still update another controller. */
     hasPendingControllers(): boolean;
     /** The changes of settings that this run has made on controllers. Shared by the run's operations. */
@@ -152,6 +154,7 @@ export interface Peers {
 /** For an operation on a peer, which must not reach out to further nodes in its turn. */
 export const NO_PEERS: Peers = {
     listControllers: () => [],
+    findNode: () => undefined,
     hasPendingControllers: () => false,
     get changes() {
         return [];
@@ -160,15 +163,18 @@ export const NO_PEERS: Peers = {
     isWorkerUnreachable: () => Promise.resolve(false),
 };
 
-export interface PeerController {
-    readonly nodeName: string;
-    readonly component: string | undefined;
+export interface PeerNode {
     /** The inputs that the Pulumi state has now. */
     readonly inputs: NodeInputs;
-    /** The inputs before this run updated the controller. Undefined if it has not. */
-    readonly previousInputs: NodeInputs | undefined;
     /** Probes the host, and returns an operation on it under this operation's lock. Throws for any other machine. */
     open(): Promise<HostOperation>;
+}
+
+export interface PeerController extends PeerNode {
+    readonly nodeName: string;
+    readonly component: string | undefined;
+    /** The inputs before this run updated the controller. Undefined if it has not. */
+    readonly previousInputs: NodeInputs | undefined;
 }
 
 /** Mutable state that the stages update as the operation runs. */

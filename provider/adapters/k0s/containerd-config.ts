@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import type { RuntimeFeatures } from "../../model/machine/local-settings";
 import { isObject, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import type { DropInSummary } from "../../model/versions/upgrade";
 
@@ -40,6 +41,16 @@ export async function parseRegistrySettings(file: string, content: string): Prom
         hasRegistries: hasRegistryTable || hostsDirectories.length > 0,
         hostsDirectories,
         files: stringsForKeys((key) => FILE_KEYS.has(key)).map((path) => posix.resolve(posix.dirname(file), path)),
+    };
+}
+
+/** Reads the formats of containerd 1 and 2 alike. An invalid file enables nothing. */
+export async function parseRuntimeFeatures(content: string): Promise<RuntimeFeatures> {
+    const settings = await parseToml(content);
+    const entries = typeof settings === "number" ? [] : flattenEntries(settings);
+    return {
+        handlers: entries.flatMap(([key, value]) => (key === "runtimes" ? Object.keys(objectOrEmpty(value)) : [])),
+        enablesSelinux: entries.some(([key, value]) => key === "enable_selinux" && value === true),
     };
 }
 

@@ -48,10 +48,21 @@ export function findUneditableReason(
 
 /** Whether the file sets the variable, as `k0s install --env` does. */
 export function setsVariable(content: string, name: string, value: string): boolean {
-    const assignments = [...content.matchAll(/^(?:Environment=|export )(.*)$/gm)].flatMap(([, line = ""]) =>
-        splitCommandLine(line),
-    );
-    return assignments.findLast((assignment) => assignment.startsWith(`${name}=`)) === `${name}=${value}`;
+    return listAssignments(content).findLast((assignment) => assignment.startsWith(`${name}=`)) === `${name}=${value}`;
+}
+
+export function listVariableNames(content: string): string[] {
+    return listAssignments(content).flatMap((assignment) => /^[A-Za-z_]\w*(?==)/.exec(assignment)?.[0] ?? []);
+}
+
+function listAssignments(content: string): string[] {
+    const lines = content.replaceAll("\\\n", " ").matchAll(/^(?:Environment=|export )(.*)$/gm);
+    return [...lines].flatMap(([, line = ""]) => splitCommandLine(line));
+}
+
+/** Whether a systemd drop-in sets anything besides variables and the command. */
+export function hasOtherDirectives(content: string): boolean {
+    return /^[ \t]*(?!Environment=|ExecStart=)[A-Za-z]+[ \t]*=/m.test(content.replaceAll("\\\n", " "));
 }
 
 /** Replaces the service's arguments. The rest of the file, and the quoting of unchanged arguments, are preserved. */

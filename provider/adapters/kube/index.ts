@@ -179,6 +179,8 @@ export interface KubeWorkloads {
     /** The StatefulSets in the namespace that `controller` owns. */
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
     allocatableOn(nodeName: string): Promise<Resources>;
+    /** The handler of each RuntimeClass, by name. */
+    runtimeHandlers(): Promise<ReadonlyMap<string, string>>;
     /** True if a pod or a claim matches. Without a namespace, all are searched. */
     hasMatch(namespace: string | undefined, selector: readonly SelectorRequirement[]): Promise<boolean>;
 }

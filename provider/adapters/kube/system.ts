@@ -174,6 +174,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
     // Terms with `matchFields` are ignored. If only such a term selects a Node, the health checks do not require a pod
     // on that Node, but still check a pod that exists there.
     const labelOnlyTerms = terms.filter((term) => !term.has("matchFields"));
+    const hostPaths = spec.list("volumes").flatMap((volume) => volume.object("hostPath").string("path") ?? []);
     const variables = spec.list("containers").flatMap((container) => container.list("env"));
     const apiHost = variables
         .find((variable) => variable.string("name") === "KUBERNETES_SERVICE_HOST")
@@ -189,6 +190,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
                 ? [selector]
                 : labelOnlyTerms.map((term) => [...selector, ...parseSelectorRequirements(term)]),
         tolerations: spec.list("tolerations").map(parseToleration),
+        ...(hostPaths.length > 0 && { hostPaths }),
         ...(apiHost !== undefined && { apiHost }),
     };
 }

@@ -1,4 +1,5 @@
 import { sha256Hex } from "../../basics/hash";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
 import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/drains/workloads";
 import { parsePlacement, parseResources } from "./placement";
@@ -31,6 +32,14 @@ export class WorkloadClient extends OwnerClient implements KubeWorkloads {
             const node = JsonReader.of(JSON.parse(await get(`/api/v1/nodes/${encodeURIComponent(nodeName)}`)));
             return parseResources(node.object("status"), "allocatable");
         });
+    }
+
+    async runtimeHandlers(): Promise<ReadonlyMap<string, string>> {
+        const parse = (json: unknown): [string, string] => [
+            JsonReader.of(json).object("metadata").requiredString("name"),
+            JsonReader.of(json).requiredString("handler"),
+        ];
+        return new Map(await this.requester.listRaw("/apis/node.k8s.io/v1/runtimeclasses", parse));
     }
 
     hasMatch(namespace: string | undefined, selector: readonly SelectorRequirement[]): Promise<boolean> {
@@ -113,6 +122,7 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         ],
         ephemeralClaims: volumesOfType("ephemeral", spec).map((volume) => `${name}-${volume.requiredString("name")}`),
         writesHostPath: volumesOfType("hostPath", spec).some((volume) => isWritable(volume, spec)),
+        ...omitUndefined({ runtimeClass: spec.string("runtimeClassName") }),
     };
 }
 

@@ -91,18 +91,24 @@ export function hasNoTaints({ installFlags }: Pick<NodeSettings, "installFlags">
     return isFlagEnabled(installFlags, "--no-taints");
 }
 
+export const CONTROL_PLANE_TAINT: NodeTaint = { key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" };
+
+export function isControlPlaneTaint(taint: NodeTaint): boolean {
+    return /^node-role\.kubernetes\.io\/(control-plane|master):NoSchedule$/.test(taintId(taint));
+}
+
 /** Adds or removes k0s's own taint, as a registration with these flags would. Before 1.33, k0s uses the `master` key. */
 export function planControlPlaneTaint(
     node: Pick<NodeObject, "taints" | "kubeletVersion">,
     settings: Pick<NodeSettings, "installFlags" | "taints">,
 ): TaintsChange {
-    const isOwn = (taint: NodeTaint): boolean =>
-        /^node-role\.kubernetes\.io\/(control-plane|master):NoSchedule$/.test(taintId(taint));
     const declared = settings.taints.map(parseTaint);
     const role = minorsBehind(node.kubeletVersion ?? "", "v1.33.0") > 0 ? "master" : "control-plane";
-    const added = node.taints.some(isOwn) ? [] : [parseTaint(`node-role.kubernetes.io/${role}:NoSchedule`)];
+    const added = node.taints.some(isControlPlaneTaint)
+        ? []
+        : [parseTaint(`node-role.kubernetes.io/${role}:NoSchedule`)];
     const taints = hasNoTaints(settings)
-        ? node.taints.filter((taint) => !isOwn(taint) || includesTaint(declared, taint))
+        ? node.taints.filter((taint) => !isControlPlaneTaint(taint) || includesTaint(declared, taint))
         : [...node.taints, ...added];
     return { taints: taints.length === node.taints.length ? undefined : taints, annotation: undefined };
 }

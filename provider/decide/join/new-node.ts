@@ -16,3 +16,9 @@ export function isStillStarting({ createdAt = 0 }: NodeObject, pods: readonly Sy
         component !== undefined && (ready ? now - readySince < LABEL_DELAY_MS.afterPodStart : fault === undefined);
     return now - createdAt < LABEL_DELAY_MS.afterRegistration || pods.some(isStarting);
 }
+
+/** True if a cloud controller may yet give the Node its providerID. */
+export function isAwaitingCloudProvider({ providerId, taints, createdAt = 0 }: NodeObject, now: number): boolean {
+    const isUninitialized = taints.some(({ key }) => key === "node.cloudprovider.kubernetes.io/uninitialized");
+    return providerId === undefined && (isUninitialized || now - createdAt < LABEL_DELAY_MS.afterRegistration);
+}

@@ -127,6 +127,27 @@ export function findNodeOfResource(resource: Successor, nodes: readonly NodeObje
     );
 }
 
+/** Nodes that join in one run register within this many milliseconds of each other. */
+const SAME_RUN_MS = 600_000;
+
+/**
+ * The successors' Nodes that have joined for `oldNode`, the direct successor first. `successors` may also list the rest
+ * of a pool, whose Nodes are not built from today's program.
+ */
+export function selectNewSuccessors(
+    oldNode: NodeObject,
+    successors: readonly Successor[],
+    nodes: readonly NodeObject[],
+): NodeObject[] {
+    const others = nodes.filter(({ name }) => name !== oldNode.name);
+    const candidates = successors.flatMap((successor) => findNodeOfResource(successor, others) ?? []);
+    const owners = annotatedSuccessorOwners(oldNode);
+    const direct = candidates.find(({ annotations }) => owners.includes(annotations[OWNER_ANNOTATION] ?? ""));
+    if (direct === undefined) return candidates;
+    const since = Math.max((direct.createdAt ?? 0) - SAME_RUN_MS, oldNode.createdAt ?? 0);
+    return [direct, ...candidates.filter((node) => node !== direct && (node.createdAt ?? 0) > since)];
+}
+
 /**
  * The Nodes that take over the pods of a node of that kind: its successors, or else all schedulable Nodes of the same
  * kind. `cluster.nodes` must hold only the Nodes that stay.
@@ -229,12 +250,22 @@ export function willBeReplaced(
     cluster: ClusterFacts,
     departures: RemovalContext,
 ): boolean {
+    return predictSuccessors(kind, nodeName, cluster, departures).length > 0;
+}
+
+/** The declared nodes that have joined for a dropped node, or will do so in this run. */
+export function predictSuccessors(
+    kind: NodeKind,
+    nodeName: string,
+    cluster: ClusterFacts,
+    departures: RemovalContext,
+): DeclaredNode[] {
     const successorOwners = annotatedSuccessorOwners(findNodeByName(cluster.nodes, nodeName));
     const takesOver = (candidate: DeclaredNode): boolean =>
         findNodeOfResource(candidate, cluster.nodes) === undefined
             ? findNodesReplacedBy(candidate, cluster, departures).some((node) => node.nodeName === nodeName)
             : successorOwners.some((owner) => matchesOwner(candidate, owner));
-    return departures.declaredNodes.some((candidate) => candidate.kind === kind && takesOver(candidate));
+    return departures.declaredNodes.filter((candidate) => candidate.kind === kind && takesOver(candidate));
 }
 
 /**

@@ -45,8 +45,13 @@ function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>
     return selectable;
 }
 
+/** True if the Node meets all requirements of one term. */
+export function matchesTerms(node: NodePlacement, terms: readonly (readonly SelectorRequirement[])[]): boolean {
+    return terms.some((term) => matchesSelector(fieldsAndLabelsOf(node), term));
+}
+
 export function matchesNodeAffinity(node: NodePlacement, { placement }: WorkloadPod): boolean {
-    return placement.nodeTerms.some((term) => matchesSelector(fieldsAndLabelsOf(node), term));
+    return matchesTerms(node, placement.nodeTerms);
 }
 
 export function matchesVolumeAffinity(node: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {
@@ -144,7 +149,10 @@ export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | und
 }
 
 /** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
-export function areTaintsTolerated({ taints }: NodePlacement, pod?: Pick<WorkloadPod, "tolerations">): boolean {
+export function areTaintsTolerated(
+    { taints }: Pick<NodeObject, "taints">,
+    pod?: Pick<WorkloadPod, "tolerations">,
+): boolean {
     const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
     );

@@ -79,6 +79,8 @@ export interface DaemonSet {
     /** A Node must meet all requirements of one term. */
     readonly nodeSelectorTerms: readonly (readonly SelectorRequirement[])[];
     readonly tolerations: readonly Toleration[];
+    /** The paths of its `hostPath` volumes. Absent if it has none. */
+    readonly hostPaths?: readonly string[];
     /** The `KUBERNETES_SERVICE_HOST` that a container sets; absent if none does. */
     readonly apiHost?: string;
 }

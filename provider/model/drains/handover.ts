@@ -6,7 +6,7 @@
  * A node is "declared" if the current Pulumi program contains its resource. An `owner` is the ID of such a resource.
  */
 import type { Cascade } from "../program/cascade";
-import type { DrainInputs, Role } from "../inputs";
+import type { DrainInputs, NodeInputs, Role } from "../inputs";
 import type { DepartingNode } from "../program/intent";
 import type { DeclaredNode, FailedOperation, Standings } from "../program/manifest";
 
@@ -74,9 +74,14 @@ export interface Handover {
     readonly successors: readonly Successor[];
     /**
      * For "delete-first": the successor that has yet to join. `keepsVolumes` is true if the successor has the same host
-     * and Node name, and so keeps the leaving node's local persistent volumes.
+     * and Node name, and so keeps the leaving node's local persistent volumes. `inputs` is undefined if Pulumi deletes
+     * the node ahead of its machine, before it has shown them.
      */
-    readonly pendingSuccessor?: { readonly owner: string; readonly keepsVolumes: boolean };
+    readonly pendingSuccessor?: {
+        readonly owner: string;
+        readonly keepsVolumes: boolean;
+        readonly inputs?: NodeInputs | undefined;
+    };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;
     /** The node is an abandoned join, to which no `drain` setting of the program applies (safety.md 41). */

@@ -136,6 +136,7 @@ export interface WorkloadPod extends ObjectName {
     /** Claims that are deleted with the pod. */
     readonly ephemeralClaims: readonly string[];
     readonly writesHostPath: boolean;
+    readonly runtimeClass?: string;
     readonly placement: Placement;
     /** A hash of its containers' names, image repositories, commands and arguments. */
     readonly containers: string;

@@ -37,6 +37,7 @@ import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { takeOverRecord } from "../../stages/record-operation";
+import { undeclaredWarning } from "../../stages/undeclared/warn";
 import { removeAbandonedFirst } from "../inventory/abandoned-joins";
 import { joinEvidenceOf } from "../inventory/join-evidence";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
@@ -261,6 +262,13 @@ async function warnAboutAdoptedNode(operation: HostOperation, round: ReconcileRo
     await warnOfMissingDefaults({ ...operation, inputs: session.node.inputs });
     const inputsWarning = lackingValuesWarning({ ...facts, host: plan.host }, operation.progress.marker.lacking);
     if (inputsWarning !== undefined) session.log.warn(inputsWarning);
+    const warning = await undeclaredWarning({ ...operation, inputs: session.node.inputs }, operation);
+    if (warning === undefined) return;
+    const { undeclaredWarnings } = session.run.clusterOf(facts.cluster.helperController.clusterId);
+    const earlierName = undeclaredWarnings.get(warning);
+    undeclaredWarnings.set(warning, earlierName ?? facts.nodeName);
+    if (earlierName === undefined) session.log.warn(warning);
+    else session.log.line(`has the same undeclared settings as ${earlierName}, and needs the same inputs`, "quiet");
 }
 
 /** The `origin` output. A node also counts as adopted if it first needs a wait, a start or a restart. */

@@ -6,6 +6,8 @@ import type { RemovePlan } from "../../decide/plans/plan";
 import { isServing } from "../../decide/dead-nodes/dead-nodes";
 import { determineSuccessors } from "../../decide/workloads/successors";
 import type { Facts } from "../../decide/tasks/facts";
+import { expandControllers } from "../../inputs/controllers";
+import type { StoredInputs } from "../../model/inputs";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
@@ -32,7 +34,7 @@ const NODE_MONITOR_SECONDS = 70;
  */
 export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Promise<Handover> {
     const deleteContext = deleteContextOf(run, state);
-    const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
+    const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor;
     const { kind, successors } = determineSuccessors(deleteContext, facts.cluster);
     const partialDestroy = kind === "destroy" && (await readPartialDestroy(run, deleteContext, facts));
     return {
@@ -41,7 +43,8 @@ export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, pla
         ...(deleteContext.isDeletedFirst && {
             pendingSuccessor: {
                 owner: (deleteContext.successor ?? state).owner,
-                keepsVolumes: successorKeepsVolumes(state, successorInputs),
+                keepsVolumes: successorKeepsVolumes(state, successorInputs ?? {}),
+                inputs: successorInputs && expandControllers(successorInputs as unknown as StoredInputs),
             },
         }),
         ...conditionOf(facts, plan),

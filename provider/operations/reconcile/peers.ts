@@ -32,6 +32,10 @@ export function peersOf(run: Run, operation: Operation): Peers {
                     previousInputs: previousOuts && inputsFromOutputs(previousOuts),
                     open: () => openPeer(run, operation, outs),
                 })),
+        findNode(node) {
+            const outs = outputs.findNode(clusterId, node);
+            return outs && { inputs: inputsFromOutputs(outs), open: () => openPeer(run, operation, outs) };
+        },
         hasPendingControllers: () =>
             program.nodes().some(({ kind, owner, component, progress }) => {
                 if (kind !== "controller" || owner === inputs.owner) return false;

@@ -56,8 +56,8 @@ export async function listOverwrittenDropIns(operation: HostOperation, deadline:
 }
 
 /** Reads drop-ins from the helper controller, by path. A join copies only those that configure registries. */
-async function readCopiedDropIns(
-    { cluster }: HostOperation,
+export async function readCopiedDropIns(
+    { cluster }: Pick<HostOperation, "cluster">,
     paths: readonly string[],
     deadline: Deadline,
 ): Promise<Map<string, string>> {

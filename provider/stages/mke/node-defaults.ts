@@ -47,6 +47,11 @@ function readMkeFactsCached(context: Context): Promise<MkeFacts | undefined> {
     return facts;
 }
 
+/** For predictions, which may use facts that the run has read earlier. Undefined if a join would get no defaults. */
+export async function readMkeFactsOnce(context: Context): Promise<MkeFacts | undefined> {
+    return hasMke(context) && runsWorkloads(context) ? readMkeFactsCached(context) : undefined;
+}
+
 /** Logs which of MKE's settings an existing node lacks. They are not drift, and cause no restart or replacement. */
 export async function warnOfMissingDefaults(
     context: Context & Pick<HostOperation, "hostFacts" | "nodeName" | "log">,

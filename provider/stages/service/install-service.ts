@@ -3,9 +3,7 @@ import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
-import { cloudProviderFlags } from "../../decide/host/cloud-provider";
-import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
-import { inheritedSharedFlags } from "../../decide/host/shared-flags";
+import { clusterFlagsOf } from "../../decide/join/cluster-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
 import { flagNames } from "../../model/machine/flags";
@@ -85,16 +83,8 @@ export const installService = stage(
         const { peerAddress, hostFacts } = operation;
         const inputs = withMkeDefaults(await pinCheckedNodeName(operation), await readMkeDefaults(operation));
         const mkeConfig = operation.clusterFacts.mke ? await operation.cluster.kube.mke.config() : undefined;
-        const facts = {
-            helperArgs: operation.cluster.helperControllerFacts.args ?? [],
-            role: inputs.role,
-            installFlags: inputs.installFlags,
-        };
-        const flags = [
-            ...inheritedSharedFlags(facts),
-            ...cloudProviderFlags({ ...facts, isEnabledInMke: mkeConfig?.cloudProvider === true }),
-            ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
-        ];
+        const helper = operation.cluster.helperControllerFacts;
+        const flags = clusterFlagsOf(inputs, { helper, mke: mkeConfig, arch: hostFacts.arch });
         // The join guard is a systemd drop-in that keeps a controller from starting a second cluster. Write it first,
         // because a run that resumes an interrupted join does not change an installed service.
         await writeJoinGuard(operation, deadline);

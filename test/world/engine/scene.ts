@@ -36,6 +36,10 @@ export interface SceneStart extends SceneProgram {
     /** The balancer's targets. Default: c1 to c7. */
     readonly targets?: string;
     readonly role?: "controller" | "controller+worker";
+    /** Further flags of `k0s install`, by host, with which an administrator has installed the first nodes. */
+    readonly installedWith?: Readonly<Record<string, readonly string[]>>;
+    /** Manual changes to the cluster before the stack adopts it. */
+    readonly beforeAdoption?: (scene: Scene) => void;
 }
 
 export class Scene {
@@ -56,6 +60,7 @@ export class Scene {
     /** Builds the cluster in an empty simulation, and adopts it with a first `up`. */
     static async adopt(sim: Simulation, stack: Stack, start: SceneStart): Promise<Scene> {
         const scene = Scene.build(sim, stack, start);
+        start.beforeAdoption?.(scene);
         await scene.up();
         return scene;
     }
@@ -176,7 +181,7 @@ export class Scene {
 
     private buildCluster(): void {
         const { sim, start } = this;
-        const { balancer, targets = CONTROLLERS, role = "controller+worker" } = start;
+        const { balancer, targets = CONTROLLERS, role = "controller+worker", installedWith: flags = {} } = start;
         for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
         if (balancer === "nlb") sim.addNetworkLoadBalancer(BALANCER_ADDRESS);
         if (typeof balancer === "function") this.address = balancer(sim);
@@ -187,11 +192,11 @@ export class Scene {
                 : { api: { externalAddress: this.address } };
         const config = balancer === "none" ? {} : { spec };
         const [firstController = "c1", ...joiningControllers] = namesIn(start.cp);
-        sim.bootstrapController(firstController, config, { role });
+        sim.bootstrapController(firstController, config, { role, flags: flags[firstController] ?? [] });
         // A balancer needs two health checks to admit a target.
         sim.advance(30);
-        for (const name of joiningControllers) sim.addJoinedNode(name, role, config);
-        for (const name of workersOf(start)) sim.addJoinedNode(name, "worker");
+        for (const name of joiningControllers) sim.addJoinedNode(name, role, config, flags[name]);
+        for (const name of workersOf(start)) sim.addJoinedNode(name, "worker", {}, flags[name]);
         sim.advance(30);
         addSystemPods(sim);
     }

@@ -92,6 +92,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             unscheduledPods: async () => [],
             findOwner: async () => undefined,
             allocatableOn: async () => ({}),
+            runtimeHandlers: () => Promise.resolve(new Map()),
             hasMatch: async () => false,
             statefulSetsOf: async () => [],
         },

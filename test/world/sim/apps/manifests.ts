@@ -60,6 +60,9 @@ export interface AppOptions {
     /** The requested CPU cores. Default: 0. A host has 2 cores by default. */
     readonly cpu?: number;
     readonly nodeSelector?: Labels;
+    readonly runtimeClassName?: string;
+    /** The directory of a `hostPath` volume. Default: one in /var/lib with the application's name. */
+    readonly hostPath?: string;
     /** The keys of the taints that the pods tolerate. */
     readonly tolerates?: readonly string[];
     /** Allows at most one pod per Node. */
@@ -103,14 +106,15 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
         readinessGates: readiness === "gate" ? [{ conditionType: "kubevirt.io/virtual-machine-unpaused" }] : undefined,
         tolerations: kind === "DaemonSet" ? [{ operator: "Exists" }] : tolerations,
         nodeSelector,
+        runtimeClassName: options.runtimeClassName,
         volumes: volume && [{ name: "data", ...volumeSource(options, claimName) }],
         affinity: antiAffinity === true ? { podAntiAffinity: onePodPerNode } : undefined,
         topologySpreadConstraints: spread === undefined ? undefined : [spreadConstraint],
     });
 }
 
-function volumeSource({ name, volume }: AppOptions, claimName: string): Record<string, unknown> {
-    if (volume === "hostPath") return { hostPath: { path: `/var/lib/${name}` } };
+function volumeSource({ hostPath, name, volume }: AppOptions, claimName: string): Record<string, unknown> {
+    if (volume === "hostPath") return { hostPath: { path: hostPath ?? `/var/lib/${name}` } };
     if (volume === "ephemeral")
         return { ephemeral: { volumeClaimTemplate: { spec: { accessModes: ["ReadWriteOnce"] } } } };
     return { persistentVolumeClaim: { claimName } };

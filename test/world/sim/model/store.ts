@@ -56,6 +56,7 @@ export const RESOURCES = {
     claims: builtIn("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "Namespaced"),
     volumes: builtIn("v1", "persistentvolumes", "PersistentVolume", "Cluster"),
     storageClasses: builtIn("storage.k8s.io/v1", "storageclasses", "StorageClass", "Cluster"),
+    runtimeClasses: builtIn("node.k8s.io/v1", "runtimeclasses", "RuntimeClass", "Cluster"),
     budgets: builtIn("policy/v1", "poddisruptionbudgets", "PodDisruptionBudget", "Namespaced"),
     deployments: builtIn("apps/v1", "deployments", "Deployment", "Namespaced"),
     replicaSets: builtIn("apps/v1", "replicasets", "ReplicaSet", "Namespaced"),

@@ -1,0 +1,70 @@
+/** Words the settings that a new node lacks, with the inputs that declare them and the way to give them up. */
+import { posix } from "node:path";
+import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import { INPUT_BY_KIND, type LackingSetting, type LocalSetting } from "../../model/machine/local-settings";
+import { redactToSingleLine } from "../../model/options/secrets";
+import { CLOUD_PROVIDER_FLAG, DEFAULT_KUBELET_DIR, isCloudProviderSetting } from "./flags";
+
+/** The probe removes the value of such a flag. */
+const SECRET_FLAG = /(token|password|secret)$/;
+
+/** For example "label edge (DaemonSet ingress selects it, …), flag --debug". */
+export function describeSettings(settings: readonly LackingSetting[]): string {
+    return settings.map(({ kind, name, neededBy }) => `${kind} ${name}${neededBy ? ` (${neededBy})` : ""}`).join(", ");
+}
+
+/** A sentence that ends with TypeScript to paste. `where` names the resources that need the inputs. */
+export function keepAdvice(settings: readonly LocalSetting[], where: string): string {
+    const hasInput = (input: string): boolean => settings.some(({ kind }) => INPUT_BY_KIND[kind] === input);
+    const steps = [
+        ...(hasInput("files") ? ["copy each file from the host into the project"] : []),
+        ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
+        `add to the inputs of ${where}`,
+    ];
+    return `To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}: \`${formatInputs(settings)}\``;
+}
+
+/** How to give up a needed setting. `present` has the new node's settings. */
+export function giveUpAdvice(
+    setting: LocalSetting,
+    old: { nodeName: string; host: string },
+    present: readonly LocalSetting[],
+): string {
+    const { kind, name } = setting;
+    const kubeletDir = present.find((other) => other.kind === "kubelet directory")?.name ?? DEFAULT_KUBELET_DIR;
+    if (kind === "label") return `run \`kubectl label node ${old.nodeName} ${name}-\``;
+    if (kind === "kubelet directory") return `declare \`kubeletRootDir: ${quote(kubeletDir)}\``;
+    if (kind === "containerd drop-in") return `delete ${name} on ${old.host}`;
+    return `declare \`installFlags: [${quote(`${isCloudProviderSetting(setting) ? CLOUD_PROVIDER_FLAG : name}=false`)}]\``;
+}
+
+function formatInputs(settings: readonly LocalSetting[]): string {
+    const of = (...kinds: readonly string[]): LocalSetting[] => settings.filter(({ kind }) => kinds.includes(kind));
+    const list = (items: readonly string[]): string | false => items.length > 0 && `[${items.map(quote).join(", ")}]`;
+    const map = (items: readonly LocalSetting[], valueOf: (setting: LocalSetting) => string): string | false =>
+        items.length > 0 && `{ ${items.map((item) => `${quote(item.name)}: ${valueOf(item)}`).join(", ")} }`;
+    const kubeletArgs = of("kubelet argument").map(formatFlag);
+    const kubeletFlags = kubeletArgs.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}=${kubeletArgs.join(" ")}`];
+    const [dataDir, kubeletDir] = [of("data directory")[0]?.name, of("kubelet directory")[0]?.name];
+    const files = settings.filter(({ kind }) => INPUT_BY_KIND[kind] === "files");
+    const fields = {
+        labels: map(of("label"), ({ value }) => quote(value)),
+        taints: list(of("taint").map(({ name, value }) => (value === "" ? name : name.replace(":", `=${value}:`)))),
+        installFlags: list([...of("flag").map(formatFlag), ...kubeletFlags]),
+        dataDir: dataDir !== undefined && quote(dataDir),
+        kubeletRootDir: kubeletDir !== undefined && kubeletDir !== `${dataDir ?? ""}/kubelet` && quote(kubeletDir),
+        environment: map(of("variable"), ({ name }) => `config.requireSecret(${quote(name)})`),
+        files: map(files, ({ name }) => `{ source: ${quote(posix.basename(name))} }`),
+    };
+    return Object.entries(fields)
+        .flatMap(([input, code]) => (code === false ? [] : `${input}: ${code}`))
+        .join(", ");
+}
+
+function formatFlag({ name, value }: LocalSetting): string {
+    return `${name}=${SECRET_FLAG.test(name) ? "…" : redactToSingleLine(value, {})}`;
+}
+
+function quote(text: string): string {
+    return JSON.stringify(text);
+}

@@ -1,0 +1,71 @@
+/** Tells the labels and taints that an administrator has set from those that software sets on every new Node. */
+import type { NodeObject, NodeTaint } from "../../model/cluster";
+import type { LocalSetting } from "../../model/machine/local-settings";
+import { parseJsonObject } from "../../model/raw-object";
+import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { isControlPlaneTaint, taintId } from "../host/taints";
+
+/** The kubelet and k0s set these labels whatever an administrator does. */
+const KUBELET_LABELS = [/^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/, /^node\.kubernetes\.io\/windows-build$/];
+const CONTROLLER_LABELS = [/^node\.k0sproject\.io\/role$/, /^node-role\.kubernetes\.io\/(control-plane|master)$/];
+
+/** Software usually sets these labels, but an administrator may do so too, as with the zones of bare metal. */
+const SOFTWARE_LABELS = [
+    // Cloud controllers and autoscalers
+    /^(topology|failure-domain\.beta)\.kubernetes\.io\/|^(beta|node)\.kubernetes\.io\/instance-type$/,
+    /^k8s\.io\/cloud-provider-/,
+    /^([^/]+\.)?(amazonaws\.com|k8s\.aws|azure\.com|google\.com|gke\.io|hetzner\.cloud|karpenter\.sh|x-k8s\.io)\//,
+    // CSI drivers
+    /^topology\.[^/]+\/|^([^/]+\.)?csi\.[^/]+\/|^([^/]+\.)?(openebs\.io|linbit\.com)\//,
+    // Feature discovery
+    /^([^/]+\.)?((feature|profile)\.node\.kubernetes\.io|nvidia\.com)\//,
+    // Calico, MKE and its upgrades
+    /^([^/]+\.)?projectcalico\.org\/|^mke\/|^plan\.upgrade\.cattle\.io\//,
+];
+
+/** node-feature-discovery lists its labels here, including those of custom rules. */
+const FEATURE_LABELS_ANNOTATION = "nfd.node.kubernetes.io/feature-labels";
+/** The keys of this JSON object are the Node's CSI drivers. */
+const CSI_DRIVERS_ANNOTATION = "csi.volume.kubernetes.io/nodeid";
+
+/** Taints that report a state of the Node, and that software removes when the state ends. */
+const TEMPORARY_TAINTS = [
+    /^node(\.cloudprovider)?\.kubernetes\.io\/|agent-not-ready$/,
+    /^(pulumi-mke|k0sctl\.k0sproject\.io|aws-node-termination-handler|weave\.works|karpenter\.sh)\//,
+    /ClusterAutoscaler$/,
+];
+
+/** `flagLabels`: the keys in the service's `--labels`, which prove that an administrator has chosen the label. */
+export function listOwnLabels(node: NodeObject, flagLabels: readonly string[], isController: boolean): LocalSetting[] {
+    const { labels, annotations, kubectlLabels = [] } = node;
+    const drivers = Object.keys(parseJsonObject(annotations[CSI_DRIVERS_ANNOTATION]));
+    const featureLabels = annotations[FEATURE_LABELS_ANNOTATION]?.split(",") ?? [];
+    const isGenerated = (key: string): boolean =>
+        matchesAny(key, isController ? [...KUBELET_LABELS, ...CONTROLLER_LABELS] : KUBELET_LABELS) ||
+        key === `node-role.kubernetes.io/${labels["node.k0sproject.io/role"] ?? ""}` ||
+        (key === BALANCER_EXCLUSION_LABEL && BALANCER_EXCLUSION_ANNOTATION in annotations);
+    const isFromSoftware = (key: string): boolean =>
+        matchesAny(key, SOFTWARE_LABELS) ||
+        featureLabels.includes(key) ||
+        drivers.some((driver) => key.startsWith(`${driver}/`));
+    const isChosen = (key: string): boolean => flagLabels.includes(key) || kubectlLabels.includes(key);
+    return Object.entries(labels)
+        .filter(([key]) => !isGenerated(key) && (isChosen(key) || !isFromSoftware(key)))
+        .map(([name, value]) => ({ kind: "label", name, value }));
+}
+
+export function listOwnTaints(node: NodeObject, isController: boolean): LocalSetting[] {
+    return lastingTaints(node)
+        .filter((taint) => !(isController && isControlPlaneTaint(taint)))
+        .map((taint) => ({ kind: "taint", name: taintId(taint), value: taint.value ?? "" }));
+}
+
+export function lastingTaints({ taints, annotations }: NodeObject): NodeTaint[] {
+    return taints.filter(
+        (taint) => !matchesAny(taint.key, TEMPORARY_TAINTS) && taintId(taint) !== annotations[EVICT_TAINT_ANNOTATION],
+    );
+}
+
+function matchesAny(key: string, patterns: readonly RegExp[]): boolean {
+    return patterns.some((pattern) => pattern.test(key));
+}

@@ -1,0 +1,41 @@
+/** The settings that belong to one node, and that a new node gets only if the program declares them (safety.md 43). */
+
+/** The kinds of setting, each with the input that declares it. */
+export const INPUT_BY_KIND = {
+    label: "labels",
+    taint: "taints",
+    flag: "installFlags",
+    "kubelet argument": "installFlags",
+    "data directory": "dataDir",
+    "kubelet directory": "kubeletRootDir",
+    variable: "environment",
+    "containerd drop-in": "files",
+    "systemd drop-in": "files",
+    "static pod": "files",
+} as const;
+
+export type SettingKind = keyof typeof INPUT_BY_KIND;
+
+export interface LocalSetting {
+    readonly kind: SettingKind;
+    /** A label's key, a taint's `key:Effect`, a flag's or a variable's name, or a path. */
+    readonly name: string;
+    /** The SHA-256 of a file. Empty for a directory, and for a variable, whose value may be secret. */
+    readonly value: string;
+    /** The file on the host that holds the setting, if `files` could declare that file. */
+    readonly path?: string;
+    /** What a containerd drop-in enables. */
+    readonly features?: RuntimeFeatures;
+}
+
+export interface RuntimeFeatures {
+    /** The handlers that a RuntimeClass can name. */
+    readonly handlers: readonly string[];
+    readonly enablesSelinux: boolean;
+}
+
+/** A setting that a new node lacks, or would lack. */
+export interface LackingSetting extends LocalSetting {
+    /** What depends on it, as a clause such as "DaemonSet default/ingress selects it". */
+    readonly neededBy?: string;
+}

@@ -1,0 +1,219 @@
+/** Before a node is replaced, names the settings that its successor lacks, and refuses if one is needed (safety.md 43). */
+import { bestEffort } from "../../basics/best-effort";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { isAwaitingCloudProvider } from "../../decide/join/new-node";
+import { describeSettings, giveUpAdvice, keepAdvice } from "../../decide/undeclared/describe";
+import { enablesCloudProvider } from "../../decide/undeclared/flags";
+import { withNeeds } from "../../decide/undeclared/needs";
+import { declaredBy, findLacking, listSettings, type Supply } from "../../decide/undeclared/undeclared";
+import { selectNewSuccessors } from "../../decide/workloads/successors";
+import { haveCommonAddress } from "../../model/addresses";
+import type { NodeObject } from "../../model/cluster";
+import type { Handover } from "../../model/drains/handover";
+import type { LackingSetting, LocalSetting } from "../../model/machine/local-settings";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import type { HostOperation, Operation, PeerNode } from "../operation";
+import { stage } from "../stage";
+import { commandDeadline } from "../timing";
+import { erasurePolicyOf } from "../workloads/overrides";
+import { type ReadableHost, readFileSettings } from "./file-settings";
+import { readJoinPredictor, readUndeclared, readUsage } from "./survey";
+
+const STAGE = "comparing the successor's settings";
+
+const REJOIN_ADVICE =
+    "Only a Node that registers with the cloud provider's flag gets a providerID, so also change `triggers` of the new node, which erases it and joins it again.";
+const STORE_FIRST_ADVICE =
+    "Pulumi deletes this node before it shows the new inputs, so store either choice with an `up` that replaces no machine.";
+
+/** A node that has joined to take over. `peer` is undefined if Pulumi has not shown its state, as under `--target`. */
+interface JoinedSuccessor {
+    readonly name: string;
+    readonly node: NodeObject | undefined;
+    readonly peer: PeerNode | undefined;
+}
+
+interface Verdict {
+    /** Completes "lacks …". */
+    readonly subject: string;
+    readonly lacking: readonly LackingSetting[];
+    readonly present: readonly LocalSetting[];
+    readonly mayStop: (setting: LocalSetting) => boolean;
+    readonly advice?: string | false;
+}
+
+type Subject = Operation & Pick<HostOperation, "isDryRun">;
+
+/** `host` is undefined if the leaving node's host is unreachable. Its labels and taints are still compared. */
+export const checkSuccessorSettings = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.ready,
+    async (operation: Subject, handover: Handover, host: ReadableHost | undefined, deadline: Deadline) => {
+        const verdict = handover.pendingSuccessor
+            ? await compareWithFutureJoin(operation, handover.pendingSuccessor, host)
+            : await compareWithJoined(operation, listJoinedSuccessors(operation, handover), host, deadline);
+        if (verdict === undefined || verdict.lacking.length === 0) return;
+        const { subject, lacking, mayStop } = verdict;
+        const needed = lacking.filter((setting) => setting.neededBy !== undefined && mayStop(setting));
+        if (needed.length > 0 && erasurePolicyOf(operation).protection === "strict")
+            throw lackingSettingsError(operation, verdict, needed);
+        operation.log.warn(
+            `${subject} what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "the new node")}`,
+        );
+    },
+    { retriesApi: true },
+);
+
+/** A delete-first replacement has no successor yet, and only a flag is certain not to come from an image or a hook. */
+async function compareWithFutureJoin(
+    operation: Operation,
+    { inputs, keepsVolumes: isSameHost }: NonNullable<Handover["pendingSuccessor"]>,
+    host: ReadableHost | undefined,
+): Promise<Verdict | undefined> {
+    const successor = inputs ?? operation.inputs;
+    const all = await readUndeclared(operation, host, commandDeadline());
+    // A reset leaves an administrator's own files in place.
+    const undeclared = all.filter(({ path }) => !isSameHost || path === undefined);
+    if (undeclared.length === 0) return undefined;
+    const supply = (await readJoinPredictor(operation, undeclared, commandDeadline()))(successor);
+    return {
+        subject: "its successor would not get",
+        lacking: await findLackingWithNeeds(operation, undeclared, supply),
+        present: supply.present,
+        mayStop: ({ kind }) => kind !== "label" && kind !== "containerd drop-in",
+        advice: inputs === undefined && STORE_FIRST_ADVICE,
+    };
+}
+
+/** A setting is lacking only if all new successors lack it: w3 may have taken w1's part, and w4 that of w2. */
+async function compareWithJoined(
+    operation: Operation,
+    successors: readonly JoinedSuccessor[],
+    host: ReadableHost | undefined,
+    deadline: Deadline,
+): Promise<Verdict | undefined> {
+    if (successors.length === 0) return undefined;
+    let lacking = await readUndeclared(operation, host, commandDeadline());
+    const present: LocalSetting[] = [];
+    for (const successor of successors) {
+        if (lacking.length === 0) return undefined;
+        const supply = await readSupply(operation, successor, lacking, deadline);
+        lacking = findLacking(lacking, supply);
+        present.push(...supply.present);
+    }
+    const names = successors.map(({ name }) => name);
+    const addresses = successors.flatMap(({ node, peer }) => [peer?.inputs.host ?? [], node?.addresses ?? []].flat());
+    const isAccepted = haveCommonAddress(operation.acceptedDegradedNodes, [...names, ...addresses]);
+    const lackingWithNeeds = await findLackingWithNeeds(operation, lacking, { declared: [], present });
+    return {
+        subject: names.length === 1 ? `its successor ${names.join()} lacks` : `its successors ${shortList(names)} lack`,
+        lacking: lackingWithNeeds,
+        present,
+        mayStop: () => !isAccepted,
+        advice: lackingWithNeeds.some(enablesCloudProvider) && REJOIN_ADVICE,
+    };
+}
+
+async function findLackingWithNeeds(
+    operation: Operation,
+    settings: readonly LocalSetting[],
+    supply: Supply,
+): Promise<LackingSetting[]> {
+    const lacking = findLacking(settings, supply);
+    return lacking.length === 0 ? [] : withNeeds(lacking, await readUsage(operation), supply.present);
+}
+
+/**
+ * A controller without a kubelet has no Node on which a successor could leave its mark. So unless its own resource has
+ * replaced it, all controllers that stay take over.
+ */
+function listJoinedSuccessors(operation: Operation, handover: Handover): JoinedSuccessor[] {
+    const { clusterFacts, inputs, kind, nodeName, peers } = operation;
+    const oldNode = findNodeByName(clusterFacts.nodes, nodeName);
+    if (oldNode !== undefined && handover.successors.length > 0) {
+        const nodes = selectNewSuccessors(oldNode, handover.successors, clusterFacts.nodes);
+        return nodes.map((node) => ({ name: node.name, node, peer: peers.findNode(node) }));
+    }
+    if (kind !== "controller" || (oldNode !== undefined && handover.kind !== "replacement")) return [];
+    const controllers = peers.listControllers();
+    const own = controllers.filter((peer) => peer.inputs.owner === inputs.owner);
+    return (own.length > 0 ? own : controllers).map((peer) => ({ name: peer.nodeName, node: undefined, peer }));
+}
+
+/** What cannot be read of the successor counts as absent, unless its inputs declare it. */
+async function readSupply(
+    operation: Operation,
+    { name, node: plannedNode, peer }: JoinedSuccessor,
+    wanted: readonly LocalSetting[],
+    deadline: Deadline,
+): Promise<Supply> {
+    const { cluster, clusterFacts, inputs, log, nodeName } = operation;
+    const role = peer?.inputs.role ?? inputs.role;
+    const declared = peer === undefined ? [] : declaredBy(peer.inputs);
+    const onHost = findLacking(wanted, { declared, present: [] }).filter(
+        ({ kind }) => !["label", "taint"].includes(kind),
+    );
+    const warnOfHost = (reason: string): void => log.warn(`could not read the settings of ${name}: ${reason}`);
+    if (peer === undefined && onHost.length > 0) warnOfHost("this run does not include its resource");
+    const setup =
+        peer && onHost.length > 0
+            ? await bestEffort(readHostSetup(peer, cluster.config), (error) => warnOfHost(reasonOf(error)))
+            : undefined;
+    const node = plannedNode && (await cluster.kube.node(name));
+    const present = listSettings({ role, node, host: undefined, fileSettings: [], ...setup });
+    const needsProviderId =
+        findNodeByName(clusterFacts.nodes, nodeName)?.providerId !== undefined && wanted.some(enablesCloudProvider);
+    if (!needsProviderId || node === undefined) return { declared, present, lacksKubelet: plannedNode === undefined };
+    // The flag alone proves nothing: a Node that registered without it never gets a providerID.
+    const hasFlag = [...declared, ...present].some(enablesCloudProvider);
+    const hasProviderId =
+        node.providerId !== undefined || (hasFlag && (await awaitProviderId(operation, name, deadline)));
+    const withoutFlag = (settings: readonly LocalSetting[]): LocalSetting[] =>
+        settings.filter((setting) => !enablesCloudProvider(setting));
+    return {
+        declared: withoutFlag(declared),
+        present: [...withoutFlag(present), ...(hasProviderId ? wanted.filter(enablesCloudProvider) : [])],
+    };
+}
+
+async function readHostSetup(
+    peer: PeerNode,
+    config: unknown,
+): Promise<{ host: HostOperation["hostFacts"]; fileSettings: LocalSetting[] }> {
+    const host = await peer.open();
+    const fileSettings = await readFileSettings(host, { role: peer.inputs.role, config }, commandDeadline());
+    return { host: host.hostFacts, fileSettings };
+}
+
+function awaitProviderId({ cluster: { kube } }: Operation, name: string, deadline: Deadline): Promise<boolean> {
+    const poll = async (): Promise<PollResult<boolean>> => {
+        const node = await kube.node(name);
+        return node !== undefined && isAwaitingCloudProvider(node, kube.now()) && !deadline.expired
+            ? { pendingReason: `Node ${name} has no providerID yet` }
+            : { done: node?.providerId !== undefined };
+    };
+    return waitFor({ stage: STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible: true, poll });
+}
+
+function lackingSettingsError(
+    { inputs, nodeName, progress, wasAlreadyChanged }: Operation,
+    { subject, lacking, present, advice }: Verdict,
+    needed: readonly LackingSetting[],
+): RefusedError {
+    const old = { nodeName, host: inputs.host };
+    const waysOut = needed.map((setting) => giveUpAdvice(setting, old, present));
+    return new RefusedError({
+        stage: STAGE,
+        host: inputs.host,
+        topic: "undeclared-settings",
+        what: `it stays in the cluster, because ${subject} what the program does not declare: ${describeSettings(lacking)}`,
+        advice: [
+            nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
+            `${keepAdvice(lacking, "each new node that takes such a node's place")}.`,
+            advice || undefined,
+            `To give up what is needed instead, ${waysOut.join(", and ")}.`,
+        ],
+    });
+}
