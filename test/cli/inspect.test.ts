@@ -71,6 +71,18 @@ describe("pulumi-mke inspect", function () {
         assert.deepEqual([changes, events.filter(({ kind }) => /write/.test(kind))], [[], []]);
     });
 
+    it("prints the inputs for a label that the file does not declare, and still ends with 0", async () => {
+        const setLabels = (labels: Record<string, string>) =>
+            sim.cluster.store.update(RESOURCES.nodes, "w2", ({ metadata }) => (metadata.labels = labels));
+        const { labels = {} } = sim.cluster.store.get(RESOURCES.nodes, "w2")?.metadata ?? {};
+        setLabels({ ...labels, disk: "ssd" });
+        const file = folder.write(sim, { controllers: entries(...CONTROLLERS), workers: entries("w1", "w2") });
+        const { code, stdout } = await pulumiMke(["inspect", file]);
+        setLabels(labels);
+        assert.equal(code, 0);
+        assert.match(stdout.replace(/\s+/g, " "), /a replacement would not get .* `labels: \{ "disk": "ssd" \}`/);
+    });
+
     it("lists each local volume's fate, the steps that rules add, and a rule that matches nothing", async () => {
         const apps = ["db", "cache"].map((name) =>
             sim.cluster.apps.add({ name, kind: "StatefulSet", volume: "local", on: ["w1"] }),

@@ -4,7 +4,7 @@ import { describeScenes, type SceneCase } from "../../world/engine/describe-scen
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram, SharedInputs } from "../../world/engine/scene-program";
 import { RESOURCES } from "../../world/sim";
-import { EDGE, editNode, label, pasted, runCloudController } from "./undeclared";
+import { EDGE, editNode, label, pasted, runCloudController } from "../../world/engine/undeclared";
 
 const start = { plain: true, cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const UNDECLARED = /what the program does not declare/;

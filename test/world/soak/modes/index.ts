@@ -10,6 +10,7 @@ import { pairsMode } from "./pairs";
 import { restoreMode } from "./restore";
 import { rolloutsMode } from "./rollouts";
 import { settingsMode } from "./settings";
+import { undeclaredMode } from "./undeclared";
 import { upgradesMode } from "./upgrades";
 
 /** Of ten consecutive seeds, four run `edits`, four `faults`, one `bootstrap` and one `upgrades`. */
@@ -36,5 +37,6 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["slips", mistakesMode],
     ["incidents", incidentsMode],
     ["days", daysMode],
+    ["undeclared", undeclaredMode],
     ["mixed", mixedMode],
 ]);

@@ -1,10 +1,10 @@
 /** Manual changes to a cluster, and the pasting of the inputs that a message prints for them. */
 import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
-import type { Scene } from "../../world/engine/scene";
-import type { SharedInputs } from "../../world/engine/scene-program";
-import { RESOURCES } from "../../world/sim";
-import type { KubeObject } from "../../world/sim/model/store";
+import type { Scene } from "./scene";
+import type { SharedInputs } from "./scene-program";
+import { RESOURCES } from "../sim";
+import type { KubeObject } from "../sim/model/store";
 
 export const EDGE = { "example.com/edge": "true" };
 
