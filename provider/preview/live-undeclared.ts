@@ -3,6 +3,8 @@ import { checkOrWarn } from "../basics/best-effort";
 import { describeSettings, keepAdvice } from "../decide/undeclared/describe";
 import { withNeeds } from "../decide/undeclared/needs";
 import { findLacking } from "../decide/undeclared/undeclared";
+import { recordedControllers } from "../decide/identity/recorded-nodes";
+import type { DeclaredNode } from "../model/program/manifest";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { predictSuccessors } from "../decide/workloads/successors";
 import { NO_LOCK } from "../lock/no-lock";
@@ -40,9 +42,14 @@ export function successorsOfDropped(
     const listInputs = (): RawObject[] | undefined => {
         if (program.nodes().some(({ progress }) => progress === "declared")) return undefined;
         const departures = run.departures(cluster.helperController.clusterId);
-        const owners = predictSuccessors(kind, String(stored["nodeName"]), cluster, departures).map(
-            ({ owner }) => owner,
-        );
+        // A controller without a kubelet has no Node, so only its record shows that it is not new.
+        const isBystander = ({ owner, hasKubelet }: DeclaredNode): boolean =>
+            hasKubelet === false &&
+            owner !== stored["owner"] &&
+            recordedControllers(cluster, []).some((recorded) => recorded.owner === owner);
+        const owners = predictSuccessors(kind, String(stored["nodeName"]), cluster, departures)
+            .filter((candidate) => !isBystander(candidate))
+            .map(({ owner }) => owner);
         return program
             .checkedInputs()
             .filter(({ role, owner }) => nodeKindOf(role) === kind && owners.includes(String(owner)));

@@ -148,6 +148,12 @@ export function selectNewSuccessors(
     return [direct, ...candidates.filter((node) => node !== direct && (node.createdAt ?? 0) > since)];
 }
 
+/** The name of the controller that joined last, unless that is `oldName` itself. */
+export function findNewestController({ controlNodes }: ClusterFacts, oldName: string): string | undefined {
+    const newest = controlNodes.toSorted((one, other) => (one.createdAt ?? 0) - (other.createdAt ?? 0)).at(-1);
+    return newest?.name === oldName ? undefined : newest?.name;
+}
+
 /**
  * The Nodes that take over the pods of a node of that kind: its successors, or else all schedulable Nodes of the same
  * kind. `cluster.nodes` must hold only the Nodes that stay.

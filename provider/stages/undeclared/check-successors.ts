@@ -1,5 +1,5 @@
 /** Before a node is replaced, names the settings that its successor lacks, and refuses if one is needed (safety.md 43). */
-import { bestEffort } from "../../basics/best-effort";
+import { bestEffort, checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -8,7 +8,7 @@ import { describeSettings, giveUpAdvice, keepAdvice } from "../../decide/undecla
 import { enablesCloudProvider } from "../../decide/undeclared/flags";
 import { withNeeds } from "../../decide/undeclared/needs";
 import { declaredBy, findLacking, listSettings, type Supply } from "../../decide/undeclared/undeclared";
-import { selectNewSuccessors } from "../../decide/workloads/successors";
+import { findNewestController, selectNewSuccessors } from "../../decide/workloads/successors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
 import type { Handover } from "../../model/drains/handover";
@@ -51,14 +51,18 @@ export const checkSuccessorSettings = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (operation: Subject, handover: Handover, host: ReadableHost | undefined, deadline: Deadline) => {
-        const verdict = handover.pendingSuccessor
-            ? await compareWithFutureJoin(operation, handover.pendingSuccessor, host)
-            : await compareWithJoined(operation, listJoinedSuccessors(operation, handover), host, deadline);
+        const isStrict = erasurePolicyOf(operation).protection === "strict";
+        const comparison = handover.pendingSuccessor
+            ? compareWithFutureJoin(operation, handover.pendingSuccessor, host)
+            : compareWithJoined(operation, listJoinedSuccessors(operation, handover), host, deadline);
+        // A comparison that can only warn must not stop the removal by failing.
+        const verdict = await (isStrict
+            ? comparison
+            : checkOrWarn(operation.log, "what its successor lacks", comparison));
         if (verdict === undefined || verdict.lacking.length === 0) return;
         const { subject, lacking, mayStop } = verdict;
         const needed = lacking.filter((setting) => setting.neededBy !== undefined && mayStop(setting));
-        if (needed.length > 0 && erasurePolicyOf(operation).protection === "strict")
-            throw lackingSettingsError(operation, verdict, needed);
+        if (needed.length > 0 && isStrict) throw lackingSettingsError(operation, verdict, needed);
         operation.log.warn(
             `${subject} what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "the new node")}`,
         );
@@ -127,7 +131,7 @@ async function findLackingWithNeeds(
 
 /**
  * A controller without a kubelet has no Node on which a successor could leave its mark. So unless its own resource has
- * replaced it, all controllers that stay take over.
+ * replaced it, the controller that joined last counts as its successor.
  */
 function listJoinedSuccessors(operation: Operation, handover: Handover): JoinedSuccessor[] {
     const { clusterFacts, inputs, kind, nodeName, peers } = operation;
@@ -138,8 +142,11 @@ function listJoinedSuccessors(operation: Operation, handover: Handover): JoinedS
     }
     if (kind !== "controller" || (oldNode !== undefined && handover.kind !== "replacement")) return [];
     const controllers = peers.listControllers();
-    const own = controllers.filter((peer) => peer.inputs.owner === inputs.owner);
-    return (own.length > 0 ? own : controllers).map((peer) => ({ name: peer.nodeName, node: undefined, peer }));
+    const newest = findNewestController(clusterFacts, nodeName);
+    const peer =
+        controllers.find((other) => other.inputs.owner === inputs.owner) ??
+        controllers.find((other) => other.nodeName === newest);
+    return peer === undefined ? [] : [{ name: peer.nodeName, node: undefined, peer }];
 }
 
 /** What cannot be read of the successor counts as absent, unless its inputs declare it. */

@@ -363,16 +363,18 @@ describeScenes("a node's undeclared settings", __filename, [
         start: {
             ...start,
             cp: "c1 c2 c3",
-            installedWith: {
-                c1: ["--enable-metrics-scraper=true"],
-                c2: ["--enable-metrics-scraper=true"],
-                c3: ["--enable-metrics-scraper=true", "--api-server-stop-timeout=1m0s"],
-            },
+            installedWith: Object.fromEntries(
+                ["c1", "c2", "c3"].map((name) => [name, ["--enable-metrics-scraper=true", "--debug=true"]]),
+            ),
         },
         async play(scene) {
-            assert.match(scene.warnings, /c3: warning: .* not declare: flag --api-server-stop-timeout\. /);
+            assert.match(scene.warnings, /not declare: flag --debug\. /);
+            assert.equal(await scene.preview({ cp: "c1 c2" }), "");
+            assert.doesNotMatch(scene.warnings, UNDECLARED);
+            assert.equal(await scene.preview({ cp: "c1 c2 c4" }), "");
+            assert.match(scene.warnings, /the successor of c3 would not get .* not declare: flag --debug\. /);
             await scene.up({ cp: "c1 c2 c4" });
-            assert.match(scene.warnings, /c3: warning: .* not declare: flag --api-server-stop-timeout\. /);
+            assert.match(scene.warnings, /its successor c4 lacks .* not declare: flag --debug\. /);
         },
     },
     {
