@@ -85,6 +85,23 @@ describeWithBothToolsets("the check of a containerd drop-in", () => {
 });
 
 describeWithBothToolsets("the scripts for SELinux labels and services", () => {
+    for (const [policy, contexts, isMissing] of [
+        ["has container-selinux", "/usr/bin/runc -- system_u:object_r:container_runtime_exec_t:s0", false],
+        ["lacks container-selinux", "/etc/.* system_u:object_r:etc_t:s0", true],
+        ["has no file contexts", undefined, false],
+    ] as const) {
+        it(`report ${isMissing ? "a" : "no"} missing package if the policy ${policy}`, () => {
+            const directory = "/etc/selinux/targeted/contexts/files";
+            const prepare = `mount -t tmpfs tmpfs /sys/fs; mkdir -p /sys/fs/selinux ${directory}; echo 1 >/sys/fs/selinux/enforce
+                ${contexts === undefined ? "" : `echo '${contexts}' >${directory}/file_contexts`}`;
+            const values = { DATA_DIR: "/var/lib/k0s", K0S: "/none", KUBELET_ROOT_DIR: "", MARKER: "/etc/none" };
+            const { exitCode, stdout, stderr } = runInNamespace("probe", values, prepare, ":");
+            assert.equal(exitCode, 0, stderr);
+            assert.match(stdout, /^selinux\tenforcing$/m);
+            assert.equal(stdout.includes("selinux-policy\tmissing\n"), isMissing);
+        });
+    }
+
     it("read all locally added label rules", () => {
         const { exitCode, stdout: said } = runInNamespace(
             "selinux-rules",
