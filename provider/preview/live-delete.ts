@@ -103,7 +103,7 @@ export async function checkDelete(
         const inputs = run.removalInputs(outputs);
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const isDrainKnown = deleted.storedDrain !== undefined;
-        const isReplaced = willBeReplaced(deleted.kind, node.nodeName, cluster, run.departures(clusterId));
+        const isReplaced = willBeReplaced(deleted.kind, node, cluster, run.departures(clusterId));
         const skipReason = await checkOnHost(check, {
             inputs,
             clusterId,

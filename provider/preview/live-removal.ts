@@ -10,6 +10,7 @@ import { recordedControllers } from "../decide/identity/recorded-nodes";
 import { refuseUnreachable } from "../decide/dead-nodes/unreachable";
 import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/facts";
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
+import { mayBeEdited } from "../decide/workloads/room";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import type { Handover } from "../model/drains/handover";
@@ -87,6 +88,8 @@ export function checkRemoval(
         predictHandover: (facts, plan) => ({
             ...removal.handover,
             successors: [],
+            // A removal that is not tentative is previewed only once, perhaps before the other nodes' inputs are known.
+            mayOtherNodesChange: isTentative && runsLast && mayEditOtherNode(facts),
             ...conditionOf(facts, plan),
         }),
         use: async ({ existingNodePlans, runChecks, facts: probed }, session) => {
@@ -166,6 +169,10 @@ export function checkRemoval(
             return true;
         },
     });
+}
+
+function mayEditOtherNode({ cluster, nodeName, run }: Facts): boolean {
+    return cluster.nodes.some((node) => node.name !== nodeName && mayBeEdited(node, run.departures));
 }
 
 /** A dead or unreachable machine that stops a replacement only after its new machines have been created: the old one, or an unmanaged worker. */

@@ -86,6 +86,14 @@ export class HostListReview {
         return [...repeats, ...deletes];
     }
 
+    /** The hosts of the cluster's stored controllers that the program has replaced or dropped. */
+    listLeftovers({ clusterId }: Pick<StoredNode, "clusterId">): string[] {
+        return this.storedNodes
+            .filter((node) => node.kind === "controller" && node.clusterId === clusterId)
+            .filter(({ owner, resource }) => resource?.isPendingDelete === true || this.unlistedOwners.includes(owner))
+            .flatMap(({ host }) => host ?? []);
+    }
+
     /** The standings change only with a new manifest, and at the end of the program. */
     private shareStandings(stored: StoredNodes): void {
         const { program } = this.run;

@@ -333,6 +333,12 @@ class ChangeReview {
         };
     }
 
+    /** Includes the controllers that an earlier run has failed to delete, because they leave only at the end of this run. */
+    private storedControllerHosts(old: NodeOutputs): string[] {
+        const hosts = [...listedControllerHosts({ ...old }), ...this.hostListReview.listLeftovers(old)];
+        return [...new Set(hosts.map(normalizeAddress))];
+    }
+
     /**
      * Estimates an upper bound on the number of controllers (etcd voters) without contacting the cluster. Counts the
      * controllers in the stored inputs, and the program's controllers that may belong to the same cluster. Undefined
@@ -341,7 +347,7 @@ class ChangeReview {
     private maxVoterCount(
         old: NodeOutputs,
         news: RawObject,
-        storedHosts = listedControllerHosts({ ...old }),
+        storedHosts = this.storedControllerHosts(old),
     ): number | undefined {
         if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
         const prefix = this.run.program.componentOf(parseResourceId(news))?.prefix;

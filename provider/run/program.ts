@@ -69,7 +69,11 @@ export function parseResourceId({ role, owner }: RawObject): NodeResourceId {
     return { role: nodeKindOf(role), owner: String(owner) };
 }
 
-const PLACEMENT_INPUTS = ["labels", "taints", "installFlags", "role", "host", "nodeName", "triggers"];
+/** The inputs that decide which pods a Node admits, and whether they work there. */
+const PLACEMENT_INPUTS = [
+    ...["labels", "taints", "installFlags", "role", "host", "nodeName", "triggers"],
+    ...["environment", "files", "dataDir", "kubeletRootDir", "k0s", "k0sConfig", "maintenance", "restartTriggers"],
+];
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 

@@ -31,6 +31,8 @@ export interface Evidence {
     readonly room?: RoomEvidence | undefined;
     /** No drain follows that could move or recreate a volume. */
     readonly isFinal?: boolean;
+    /** In a preview: the run may edit another Node first. */
+    readonly mayOtherNodesChange?: boolean | undefined;
     /** The node is broken. Of the rules for volumes, only "move" is carried out. */
     readonly isRescue?: boolean;
     /** Before the drain: the claims that have been deleted, and that a running pod still holds. */
@@ -91,7 +93,7 @@ export function isVolumeLoss(loss: Loss): loss is VolumeLoss {
 export function losses(evidence: Evidence): Loss[] {
     const { nodeName, volumes = [], evictablePods = [], workloads = [], unrecovered = [] } = evidence;
     const { drain, deletedClaims = [], stayingPods = [], remainingPods = [], evicted, systemPods } = evidence;
-    return [
+    const found = [
         ...volumes.map((volume) => volumeLoss(volume, evidence)),
         ...(evidence.unreachableVolumes ?? []).map(lastCopyLoss),
         ...evictablePods.filter((pod) => isBare(pod) && treatmentOf(drain, pod).pods === "evict").map(bareLoss),
@@ -105,6 +107,14 @@ export function losses(evidence: Evidence): Loss[] {
         ...(evicted?.workloads.flatMap((workload) => findShortfall(workload, evicted.context) ?? []) ?? []),
         ...(systemPods ? daemonSetLosses(systemPods.here, systemPods.elsewhere) : []),
     ];
+    if (evidence.mayOtherNodesChange !== true) return found;
+    return found.map((loss) => (dependsOnOtherNodes(loss) ? { ...loss, isTransient: true } : loss));
+}
+
+/** True if a setting of a Node that stays, such as a label or a proxy, may be the cause. */
+function dependsOnOtherNodes(loss: Loss): boolean {
+    if (isVolumeLoss(loss)) return !loss.volume.isLocal || loss.volume.obstacle?.lacksNode === true;
+    return ["daemon-set", "last-replica", "cannot-return", "next-pod"].includes(loss.kind);
 }
 
 /** False if time, or a node that joins before the removal, may remove the loss. A dry run sees neither. */

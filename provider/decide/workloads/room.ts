@@ -18,7 +18,7 @@ const ROUNDING = 1e-6;
 export interface NodeRoom {
     readonly node: NodeObject;
     readonly isUnmanagedWorker?: boolean;
-    /** The run may change its labels or taints. */
+    /** The run may change its labels, taints or other settings. */
     readonly mayBeEdited?: boolean;
     readonly allocatable: Resources;
     readonly pods: readonly WorkloadPod[];

@@ -249,14 +249,18 @@ export function expectsNewNode(cluster: ClusterFacts, { declaredNodes }: Removal
     return declaredNodes.some((declared) => declared.hasKubelet !== false && !hasJoined(declared));
 }
 
-/** Predicts whether the delete of a dropped node will be a replacement, once the run's new nodes have joined. */
+/**
+ * Predicts whether a delete will be a replacement, once the run's new nodes have joined. The node is dropped, or an
+ * earlier run has given its resource a new node.
+ */
 export function willBeReplaced(
     kind: NodeKind,
-    nodeName: string,
+    { nodeName, owner }: Pick<RecordedNode, "nodeName" | "owner">,
     cluster: ClusterFacts,
     departures: RemovalContext,
 ): boolean {
-    return predictSuccessors(kind, nodeName, cluster, departures).length > 0;
+    const isDeclared = departures.declaredNodes.some((node) => node.kind === kind && matchesOwner(node, owner));
+    return isDeclared || predictSuccessors(kind, nodeName, cluster, departures).length > 0;
 }
 
 /** The declared nodes that have joined for a dropped node, or will do so in this run. */

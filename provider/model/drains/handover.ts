@@ -84,6 +84,8 @@ export interface Handover {
     };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;
+    /** In a preview: the run may edit another Node before this removal, which can make it fit for the pods. */
+    readonly mayOtherNodesChange?: boolean;
     /** The node is an abandoned join, to which no `drain` setting of the program applies (safety.md 41). */
     readonly isAbandoned?: boolean;
 }

@@ -88,7 +88,7 @@ export interface DeclaredNode {
     /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
-    /** Its `labels`, once `check` has shown that the program edits nothing that decides which pods its Node admits. */
+    /** Its `labels`, once `check` has shown that the program edits nothing that decides which pods its Node can run. */
     readonly settledLabels?: RawObject | undefined;
     /** Identifies the node that the resource keeps, perhaps under a new `host`. Known after its `diff` or create. */
     readonly keptNode?: { readonly token: string; readonly memberId: string | undefined };

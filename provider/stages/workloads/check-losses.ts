@@ -111,6 +111,7 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
             unreachableVolumes,
             isFinal: !appliesRules,
             isRescue,
+            mayOtherNodesChange: handover?.mayOtherNodesChange,
             ...(isProtected &&
                 !checksEvictions && {
                     deletedClaims: await readDeletedClaims(
