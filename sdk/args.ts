@@ -183,8 +183,8 @@ export interface MkeControllerNodeArgs extends NodeArgs {
      */
     onLastController?: Input<"fail" | "reset">;
     /**
-     * Allow removing this controller even if workers depend on it alone and will lose access to the Kubernetes API.
-     * Default false.
+     * Allow removing this controller even if workers, a DaemonSet or the external address depend on it alone and will
+     * lose access to the Kubernetes API. Default false.
      */
     allowStrandedWorkers?: Input<boolean>;
     /**

@@ -10,7 +10,8 @@ import type { OperationRecord } from "../model/host";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkVersions } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
-import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
+import { checkPinnedAddress } from "../stages/checks/pinned-address";
+import { checkVirtualIp } from "../stages/checks/virtual-ip";
 import { requireSuccessorProcesses } from "../stages/health/processes";
 import { verifySuccessors } from "../stages/health/successors";
 import { requireForwardingOnLeader } from "../stages/membership/leave-etcd";
@@ -119,7 +120,15 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: "settings that name the controller",
         requiredAccess: "cluster",
         phases: ["cluster"],
-        steps: (_, { member, recordAs }) => member !== undefined && recordAs !== "rebuild" && warnOfPinnedAddress,
+        steps: (_, { host, member, recordAs }) =>
+            member && recordAs !== "rebuild" && step(checkPinnedAddress, member, host),
+    },
+    {
+        name: "the virtual IP",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        steps: ({ log, isDryRun = false }, { host, member }) =>
+            member && runOn(host && { ...host, log, isDryRun }, step(checkVirtualIp, member)),
     },
     {
         name: "the new nodes' labels",

@@ -18,7 +18,7 @@ import { expandControllers } from "../inputs/controllers";
 import { optionsOf } from "../model/options/defaults";
 import { type RawObject, asKnownString } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
-import { successorKeepsVolumes } from "../operations/delete/handover";
+import { compareSuccessor } from "../operations/delete/handover";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
@@ -267,7 +267,7 @@ async function previewReplace(
         const isStillDeclared = run.program.cascades.findCascade(old) === undefined;
         const pendingSuccessor = {
             owner: old.owner,
-            keepsVolumes: successorKeepsVolumes(old, previewInputs),
+            ...compareSuccessor(old, previewInputs),
             inputs: isStillDeclared ? resolvePreviewInputs(kind, previewInputs, { ...inputs }) : undefined,
         };
         const handover = {

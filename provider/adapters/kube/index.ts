@@ -12,7 +12,14 @@ import type {
 import type { RawObject } from "../../model/raw-object";
 import type { SelectorRequirement } from "../../model/drains/selector";
 import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
-import type { DaemonSet, SystemPod, Toleration, ClusterDns, SystemRollout } from "../../model/checks/system-pods";
+import type {
+    DaemonSet,
+    HostNetworkPod,
+    SystemPod,
+    Toleration,
+    ClusterDns,
+    SystemRollout,
+} from "../../model/checks/system-pods";
 import type { WorkerConfig } from "../../model/settings/worker-config";
 import type {
     Claim,
@@ -134,6 +141,8 @@ export interface KubeHelm {
 /** System pods: those in `kube-system`, and those of any DaemonSet. */
 export interface KubeSystem {
     podsOn(nodeName: string): Promise<readonly SystemPod[]>;
+    /** Omits the pods that have ended. */
+    hostNetworkPodsOn(nodeName: string): Promise<readonly HostNetworkPod[]>;
     /** The pods in `kube-system`, by Node name. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
     /** Creates a pause pod that tests the Node's pod network. Does nothing if a pod of that name exists. */

@@ -6,6 +6,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import {
     BALANCER_POD_NAME,
     type DaemonSet,
+    type HostNetworkPod,
     type PodFault,
     PROBE_POD_NAME,
     type SystemPod,
@@ -33,6 +34,12 @@ export class SystemClient implements KubeSystem {
         const pods = await this.requester.listRaw("/api/v1/pods", parseSystemPod, {
             fieldSelector: `spec.nodeName=${nodeName}`,
         });
+        return pods.filter((pod) => pod !== undefined);
+    }
+
+    async hostNetworkPodsOn(nodeName: string): Promise<readonly HostNetworkPod[]> {
+        const query = { fieldSelector: `spec.nodeName=${nodeName}` };
+        const pods = await this.requester.listRaw("/api/v1/pods", parseHostNetworkPod, query);
         return pods.filter((pod) => pod !== undefined);
     }
 
@@ -117,6 +124,20 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
         ...omitUndefined({ address: podNetworkAddressOf(pod) }),
         ...(phase === "Failed" && { hasFailed: true }),
     };
+}
+
+function parseHostNetworkPod(json: unknown): HostNetworkPod | undefined {
+    const spec = JsonReader.of(json).object("spec");
+    const { name, namespace, phase } = parsePod(json);
+    if (spec.boolean("hostNetwork") !== true || phase === "Succeeded" || phase === "Failed") return undefined;
+    const settings = spec
+        .list("containers")
+        .flatMap((container) => [
+            ...container.strings("command"),
+            ...container.strings("args"),
+            ...container.list("env").map((variable) => [variable.string("name"), variable.string("value")].join("=")),
+        ]);
+    return { name: qualifyName(namespace, name), settings };
 }
 
 function podNetworkAddressOf(pod: JsonReader): string | undefined {

@@ -37,20 +37,20 @@ export function settingsWithAddress(addresses: readonly string[], value: unknown
     return [...new Set(keys.map((key) => (key === undefined ? path : `${path} (${key})`)))];
 }
 
-/**
- * The DaemonSets that use one of the addresses as their API server, such as a CNI installed outside k0s.yaml. k0s keeps
- * its own DaemonSets up to date.
- */
+/** The paths that contain one of the addresses in `before`, and none in `after`. */
+export function findCorrectedSettings(addresses: readonly string[], before: unknown, after: unknown): string[] {
+    const remaining = settingsWithAddress(addresses, after);
+    return settingsWithAddress(addresses, before).filter((path) => !remaining.includes(path));
+}
+
+/** The DaemonSets that use one of the addresses as their API server. k0s never sets that variable by itself. */
 export function daemonSetsWithAddress(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
     return daemonSets
-        .filter(
-            ({ apiHost, ownedByK0s }) =>
-                !ownedByK0s && apiHost !== undefined && haveCommonAddress([apiHost], addresses),
-        )
+        .filter(({ apiHost }) => apiHost !== undefined && haveCommonAddress([apiHost], addresses))
         .map(({ name }) => `DaemonSet ${name} (KUBERNETES_SERVICE_HOST)`);
 }
 
-function containsAddress(text: string, address: string): boolean {
+export function containsAddress(text: string, address: string): boolean {
     const words = text.split(isIPv6(address) ? /[^\w:]+/ : /[^\w.-]+/);
     return words.some((word) => word !== "" && normalizeAddress(word) === normalizeAddress(address));
 }

@@ -45,6 +45,6 @@ export function findHeldElectionLeases<Lease extends { readonly name: string; re
     return leases.filter(({ name, holder }) => holders.includes(holder) && !controllerLeases.includes(name));
 }
 
-function controllerLeaseName(name: string): string {
+export function controllerLeaseName(name: string): string {
     return `k0s-ctrl-${name.trim().toLowerCase()}`;
 }

@@ -59,6 +59,13 @@ export interface SystemPod {
     readonly hasFailed?: true;
 }
 
+export interface HostNetworkPod {
+    /** `namespace/name`, except in `kube-system`. */
+    readonly name: string;
+    /** The words of its containers' commands, and their variables as `name=value`. Not redacted. */
+    readonly settings: readonly string[];
+}
+
 /** Why a pod cannot start or keep running. */
 export interface PodFault {
     readonly pod: string;

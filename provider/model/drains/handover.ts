@@ -81,6 +81,8 @@ export interface Handover {
         readonly owner: string;
         readonly keepsVolumes: boolean;
         readonly inputs?: NodeInputs | undefined;
+        /** False unless its address is known. */
+        readonly hasOtherAddress: boolean;
     };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;

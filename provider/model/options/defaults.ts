@@ -9,6 +9,8 @@ export interface SelectedOptions {
     readonly restartsWorkersForSettings: boolean;
     /** A setting that would strand unmanaged workers, or take effect without a trial, is refused. */
     readonly refusesRiskySettings: boolean;
+    /** A healthy controller stays while a DaemonSet or the virtual IP depends on it alone. */
+    readonly keepsApiRoutes: boolean;
     /** `drain.protection` defaults to "strict". */
     readonly protectsStrictly: boolean;
     /** Workers have a pool, and drain side by side up to its limit unless they share a workload. */
@@ -35,6 +37,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         // A preview that does not know the value announces the restarts.
         restartsWorkersForSettings: defaults !== undefined,
         refusesRiskySettings: isV1,
+        keepsApiRoutes: isV1,
         protectsStrictly: isV1,
         followsPoolLimit: isV1,
         taintsPendingNodes: isV1,

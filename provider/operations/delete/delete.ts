@@ -53,6 +53,7 @@ import {
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
+import { waitIfAddressIsPinned } from "./pinned-controller";
 import { redirectAndRetry } from "./redirect-workers";
 import type { Handover } from "../../model/drains/handover";
 
@@ -141,6 +142,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         prepare: async ({ plan, ...round }) => {
             if (plan.kind === "remove") await waitUntilNotReady({ ...round, plan });
             await waitForResumedRemovals({ ...round, plan });
+            await waitIfAddressIsPinned({ ...round, plan });
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });

@@ -11,7 +11,7 @@ import type { StoredInputs } from "../../model/inputs";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
-import type { RawObject } from "../../model/raw-object";
+import { asKnownString, type RawObject } from "../../model/raw-object";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { pollNotReady } from "../../stages/node/delete-node";
@@ -43,7 +43,7 @@ export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, pla
         ...(deleteContext.isDeletedFirst && {
             pendingSuccessor: {
                 owner: (deleteContext.successor ?? state).owner,
-                keepsVolumes: successorKeepsVolumes(state, successorInputs ?? {}),
+                ...compareSuccessor(state, successorInputs ?? {}),
                 inputs: successorInputs && expandControllers(successorInputs as unknown as StoredInputs),
             },
         }),
@@ -83,9 +83,17 @@ function wasK0sStopped(host: HostFacts | undefined): boolean {
  * With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent volumes
  * only if it has the same host and the same Node name.
  */
-export function successorKeepsVolumes(state: NodeOutputs, successorInputs: RawObject): boolean {
-    const { host, nodeName = state.nodeName } = successorInputs;
-    return haveCommonAddress([String(host)], [state.host]) && nodeName === state.nodeName;
+export function compareSuccessor(
+    state: NodeOutputs,
+    successorInputs: RawObject,
+): Omit<NonNullable<Handover["pendingSuccessor"]>, "owner"> {
+    const { host, privateAddress = host, nodeName = state.nodeName } = successorInputs;
+    const addresses = [host, privateAddress].map((address) => asKnownString(address)?.replace(/,.*/, ""));
+    const oldAddresses = [state.host, state.peerAddress ?? state.host];
+    return {
+        keepsVolumes: haveCommonAddress([String(host)], [state.host]) && nodeName === state.nodeName,
+        hasOtherAddress: addresses.every((address) => address && !haveCommonAddress([address], oldAddresses)),
+    };
 }
 
 /**

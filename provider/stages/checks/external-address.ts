@@ -33,6 +33,7 @@ import type { Member } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";
 import { nothingToDo, onlyIf, type Outcome, stage } from "../stage";
 import { commandDeadline } from "../timing";
+import { STORE_SETTING_ADVICE } from "./api-routes";
 
 const STAGE = "checking the external address";
 
@@ -66,8 +67,6 @@ const COVERAGE_PROBLEMS: Record<Exclude<Coverage, "covered" | "elsewhere">, stri
 const REGISTER_ADVICE =
     "Register the other controllers with the load balancer and check their health there, then run the command again. " +
     "To remove this one anyway, set `allowStrandedWorkers: true`.";
-const STORE_SETTING_ADVICE =
-    "This delete uses the stored setting, so first store it with a `pulumi up` that keeps this controller and its machine.";
 const FAILOVER_TEST_WARNING =
     "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
     `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;

@@ -1,12 +1,28 @@
 import { bestEffort } from "../../basics/best-effort";
 import { reasonOf } from "../../basics/errors";
+import { shortList } from "../../basics/text";
 import type { ClusterConnection } from "../../cluster/controller";
+import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
+import { readStartupConfig } from "../../cluster/startup-config";
+import { mayStayForRoute } from "../../decide/api-access/api-routes";
 import {
     daemonSetsWithAddress,
+    findCorrectedSettings,
     pinnedAddressWarning,
     settingsWithAddress,
 } from "../../decide/api-access/pinned-address";
-import type { Operation } from "../operation";
+import { findHeldElectionLeases, controllerLeaseName } from "../../decide/dead-nodes/controller-lease";
+import { LEADER_LEASE } from "../../decide/settings/cluster-checks";
+import type { Member } from "../../model/cluster";
+import { usesDynamicConfig } from "../../model/machine/flags";
+import type { HostOperation, Operation } from "../operation";
+import { commandDeadline } from "../timing";
+import { type LostRoute, openStayingControllers, requireRoute, type RouteCheck } from "./api-routes";
+
+const REPOINT_ADVICE =
+    "Point it at a load balancer or at a controller that stays, in `k0sConfig` if its chart is there, and run `pulumi up` again.";
+const ORDER_ADVICE =
+    "The corrected `k0sConfig` applies once no old controller can lead, so remove the others first: raise `--parallel`, or `--target` them.";
 
 /**
  * Returns a warning if the k0s configuration or a system DaemonSet hard-codes the address of a controller that is about
@@ -33,8 +49,47 @@ export async function findPinnedAddressWarning(
     return warning ?? unchecked;
 }
 
-/** Only warns, because the controller may be dead, or its replacement may take over the address. */
 export async function warnOfPinnedAddress({ cluster, inputs, peerAddress, log }: Operation): Promise<void> {
     const warning = await findPinnedAddressWarning(cluster, inputs.host, peerAddress);
     if (warning !== undefined) log.warn(warning);
+}
+
+/** Keeps a healthy controller that a DaemonSet uses as its API server (safety.md 20). Any other use only warns. */
+export async function checkPinnedAddress(
+    operation: RouteCheck,
+    member: Member,
+    host: HostOperation | undefined,
+): Promise<void> {
+    const { cluster, clusterFacts, handover, inputs, log, peerAddress } = operation;
+    if (!mayStayForRoute(inputs, member, handover)) return warnOfPinnedAddress(operation);
+    let lateCorrection: string | undefined;
+    const hasWarned = await requireRoute(operation, async (): Promise<LostRoute | undefined> => {
+        const users = daemonSetsWithAddress([inputs.host, peerAddress], await cluster.kube.system.daemonSets());
+        if (users.length === 0) return undefined;
+        const what = `the address of ${inputs.host} is the only API endpoint of ${shortList(users)}`;
+        const staying = host && (await openStayingControllers(operation, member));
+        if (!host || !staying || !(await isCorrectedOn(staying, host))) return { what, advice: REPOINT_ADVICE };
+        if (clusterFacts.members.length > staying.length + 1) return { what, advice: ORDER_ADVICE };
+        // A controller that stays has already applied its configuration, so that is not where the address comes from.
+        if (!(await isK0sLeader(operation))) return { what, advice: REPOINT_ADVICE };
+        lateCorrection = `${what}, which loses the API until the next k0s leader has applied the corrected \`k0sConfig\``;
+        return undefined;
+    });
+    if (lateCorrection !== undefined) log.warn(lateCorrection);
+    else if (!hasWarned) await warnOfPinnedAddress(operation);
+}
+
+/** True if the leaving controller's k0s.yaml has its address in a setting that all the others have corrected. */
+async function isCorrectedOn(staying: readonly HostOperation[], leaving: HostOperation): Promise<boolean> {
+    if (usesDynamicConfig(leaving.cluster.helperControllerFacts.args ?? [])) return false;
+    const [own, ...others] = await Promise.all(
+        [leaving, ...staying].map(({ target }) => readStartupConfig(target, commandDeadline())),
+    );
+    const addresses = [leaving.inputs.host, leaving.peerAddress];
+    return others.every(({ config }) => findCorrectedSettings(addresses, own?.config, config).length > 0);
+}
+
+async function isK0sLeader({ cluster, nodeName }: Operation): Promise<boolean> {
+    const leases = await cluster.kube.leases(NODE_LEASE_NAMESPACE);
+    return findHeldElectionLeases([controllerLeaseName(nodeName)], leases).some(({ name }) => name === LEADER_LEASE);
 }

@@ -31,6 +31,7 @@ import { refuseAddressFamily } from "../../decide/host/address-family";
 import type { SettingSources } from "../../model/settings/values";
 import { departingControllers } from "../../decide/removal/departing-nodes";
 import { respondingMembers } from "../../decide/api-access/external-address";
+import { findCorrectedSettings } from "../../decide/api-access/pinned-address";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { type AddressSample, haveCommonAddress, findMemberByAddress, peerAddressesOf } from "../../model/addresses";
 import { usesDynamicConfig } from "../../model/machine/flags";
@@ -80,7 +81,7 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
         );
     }
     if (plan.config !== undefined && plan.restart && mayRemoveLeader(operation))
-        checkLateEffects(operation, plan.changes);
+        checkLateEffects(operation, withoutCorrections(operation, plan.changes, before, after));
     // If only the host has another address, the update undoes a manual edit or an interrupted run.
     if (plan.config !== undefined && changesAddress(plan.changes) && changesAddress(declared))
         checkWorkersLeftBehind(operation, parseK0sYaml(plan.config.content));
@@ -129,6 +130,19 @@ function checkLateEffects(operation: HostOperation, changes: readonly SettingCha
     throw settingsRefusal(operation, risk, {
         advice: `${advice}: keep the cluster's values in this one.`,
     });
+}
+
+/** A departing controller stays until its address is gone from a setting, so that edit cannot wait for a later run. */
+function withoutCorrections(
+    { clusterFacts, inputs, departures }: HostOperation,
+    changes: readonly SettingChange[],
+    before: unknown,
+    after: unknown,
+): SettingChange[] {
+    const departing = departingControllers(clusterFacts, inputs.owner, departures());
+    const addresses = departing.flatMap(({ host, peerAddress = host }) => [host, peerAddress]);
+    const corrected = findCorrectedSettings(addresses, before, after);
+    return changes.filter(({ name }) => !corrected.some((path) => path.startsWith(name)));
 }
 
 function mayRemoveLeader({ clusterFacts, inputs, departures }: HostOperation): boolean {
@@ -256,6 +270,6 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         log.warn(`a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`);
         return;
     }
-    checkLateEffects(operation, changes);
+    checkLateEffects(operation, withoutCorrections(operation, changes, shared, own.k0sConfig));
     for (const warning of settingWarnings(changes)) log.warn(warning);
 }

@@ -98,6 +98,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         },
         system: {
             podsOn: async () => [],
+            hostNetworkPodsOn: () => Promise.resolve([]),
             podsByNode: async () => new Map(),
             daemonSets: async () => [],
             rollouts: async () => [],

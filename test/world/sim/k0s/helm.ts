@@ -103,7 +103,7 @@ export class Helm {
 
     /** Returns the changes of the Chart's status. */
     private installOrUpgrade({ spec = {}, status = {} }: KubeObject): Fields {
-        const { releaseName = "", chartName, version } = spec as Fields;
+        const { releaseName = "", chartName, version, values = "" } = spec as Fields;
         if (chartName === undefined) return { error: "invalid chart name" };
         const isBound = status["releaseName"] !== undefined;
         const { namespace = releaseName } = (isBound ? status : spec) as Fields;
@@ -115,7 +115,9 @@ export class Helm {
                 return { releaseName, namespace, error: `unsupported status ${state}` };
             this.uninstall(releaseName, namespace);
         }
-        const valuesHash = createHash("sha256").update(releaseName).digest("hex");
+        const valuesHash = createHash("sha256")
+            .update(releaseName + values)
+            .digest("hex");
         if (JSON.stringify(spec).includes("broken")) return { valuesHash, error: "chart not found" };
         this.install(releaseName, { namespace });
         return { releaseName, namespace, version, valuesHash, error: "" };

@@ -1,0 +1,21 @@
+/** A route is an address through which the cluster reaches its own API, and which only one controller may provide. */
+import type { Member } from "../../model/cluster";
+import type { Handover } from "../../model/drains/handover";
+import type { NodeInputs } from "../../model/inputs";
+import { optionsOf } from "../../model/options/defaults";
+
+export function keepsApiRoutes(inputs: Pick<NodeInputs, "defaults" | "allowStrandedWorkers">): boolean {
+    return optionsOf(inputs).keepsApiRoutes && !inputs.allowStrandedWorkers;
+}
+
+/** True if the loss of a route stops the controller's removal (safety.md 20 and 37). */
+export function mayStayForRoute(
+    inputs: Pick<NodeInputs, "defaults" | "allowStrandedWorkers">,
+    { health }: Pick<Member, "health">,
+    handover: Handover | undefined,
+): boolean {
+    if (handover === undefined || health !== "healthy" || !handover.isServing || !keepsApiRoutes(inputs)) return false;
+    const { kind, partialDestroy, pendingSuccessor, isAbandoned } = handover;
+    if (kind === "delete-first") return pendingSuccessor?.hasOtherAddress === true;
+    return kind !== "destroy" && partialDestroy === undefined && isAbandoned !== true;
+}
