@@ -28,7 +28,7 @@ import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../stat
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
 import { describeVolume } from "../decide/workloads/losses";
-import { willBeReplaced } from "../decide/workloads/successors";
+import { predictSuccessors } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
 import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
@@ -103,7 +103,7 @@ export async function checkDelete(
         const inputs = run.removalInputs(outputs);
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const isDrainKnown = deleted.storedDrain !== undefined;
-        const isReplaced = willBeReplaced(deleted.kind, node, cluster, run.departures(clusterId));
+        const isReplaced = predictSuccessors(deleted.kind, node, cluster, run.departures(clusterId)).length > 0;
         const skipReason = await checkOnHost(check, {
             inputs,
             clusterId,

@@ -39,15 +39,16 @@ export function successorsOfDropped(
     cluster: ClusterFacts,
 ): PlannedSuccessors {
     const { program } = run;
+    const node = { nodeName: String(stored["nodeName"]), owner: String(stored["owner"]) };
     const listInputs = (): RawObject[] | undefined => {
         if (program.nodes().some(({ progress }) => progress === "declared")) return undefined;
         const departures = run.departures(cluster.helperController.clusterId);
         // A controller without a kubelet has no Node, so only its record shows that it is not new.
         const isBystander = ({ owner, hasKubelet }: DeclaredNode): boolean =>
             hasKubelet === false &&
-            owner !== stored["owner"] &&
+            owner !== node.owner &&
             recordedControllers(cluster, []).some((recorded) => recorded.owner === owner);
-        const owners = predictSuccessors(kind, String(stored["nodeName"]), cluster, departures)
+        const owners = predictSuccessors(kind, node, cluster, departures)
             .filter((candidate) => !isBystander(candidate))
             .map(({ owner }) => owner);
         return program

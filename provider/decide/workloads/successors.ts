@@ -250,26 +250,17 @@ export function expectsNewNode(cluster: ClusterFacts, { declaredNodes }: Removal
 }
 
 /**
- * Predicts whether a delete will be a replacement, once the run's new nodes have joined. The node is dropped, or an
- * earlier run has given its resource a new node.
+ * Predicts which declared nodes take over from a deleted node, once the run's new nodes have joined. The node is dropped,
+ * or an earlier run has given its resource a new node. Empty for a shrink.
  */
-export function willBeReplaced(
-    kind: NodeKind,
-    { nodeName, owner }: Pick<RecordedNode, "nodeName" | "owner">,
-    cluster: ClusterFacts,
-    departures: RemovalContext,
-): boolean {
-    const isDeclared = departures.declaredNodes.some((node) => node.kind === kind && matchesOwner(node, owner));
-    return isDeclared || predictSuccessors(kind, nodeName, cluster, departures).length > 0;
-}
-
-/** The declared nodes that have joined for a dropped node, or will do so in this run. */
 export function predictSuccessors(
     kind: NodeKind,
-    nodeName: string,
+    { nodeName, owner: ownResource }: Pick<RecordedNode, "nodeName" | "owner">,
     cluster: ClusterFacts,
     departures: RemovalContext,
 ): DeclaredNode[] {
+    const own = departures.declaredNodes.find((node) => node.kind === kind && matchesOwner(node, ownResource));
+    if (own !== undefined) return [own];
     const successorOwners = annotatedSuccessorOwners(findNodeByName(cluster.nodes, nodeName));
     const takesOver = (candidate: DeclaredNode): boolean =>
         findNodeOfResource(candidate, cluster.nodes) === undefined

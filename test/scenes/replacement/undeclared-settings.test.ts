@@ -244,6 +244,8 @@ describeScenes("a node's undeclared settings", __filename, [
             for (const attempt of [1, 2])
                 assert.match(await scene.tryUp(workers("w1=w3 w2=w4")), UNDECLARED, `${attempt}`);
             assert.deepEqual([scene.erased, ingress.serving], [[], 2]);
+            assert.equal(await scene.preview(workers("w1=w3 w2=w4")), "");
+            assert.match(scene.warnings, /the successor of w1 would not get .*ingress selects it/);
         },
     },
     {
