@@ -26,7 +26,7 @@ import {
 import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
-import { checkSuccessorSettings } from "../stages/undeclared/check-successors";
+import { checkSuccessorSettings, warnOfLostLabels } from "../stages/undeclared/check-successors";
 import type { DrainRecord } from "../model/drains/workloads";
 import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
@@ -145,8 +145,10 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         steps: ({ handover, isDryRun }, { host }) =>
             handover !== undefined &&
             handover.kind !== "destroy" &&
-            (isDryRun !== true || handover.kind === "delete-first") &&
-            step(checkSuccessorSettings, handover, host),
+            (isDryRun !== true || handover.kind === "delete-first") && [
+                step(checkSuccessorSettings, handover, host),
+                handover.kind === "shrink" && warnOfLostLabels,
+            ],
     },
     { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
     {

@@ -5,8 +5,8 @@ import { INPUT_BY_KIND, type LackingSetting, type LocalSetting } from "../../mod
 import { redactToSingleLine } from "../../model/options/secrets";
 import { CLOUD_PROVIDER_FLAG, DEFAULT_KUBELET_DIR, isCloudProviderSetting } from "./flags";
 
-/** The probe removes the value of such a flag. */
-const SECRET_FLAG = /(token|password|secret)$/;
+const SECRET_FLAG = /(token|password|secret|key)$/;
+const HIDDEN = "…";
 
 /** For example "label edge (DaemonSet ingress selects it, …), flag --debug". */
 export function describeSettings(settings: readonly LackingSetting[]): string {
@@ -16,12 +16,14 @@ export function describeSettings(settings: readonly LackingSetting[]): string {
 /** A sentence that ends with TypeScript to paste. `where` names the resources that need the inputs. */
 export function keepAdvice(settings: readonly LocalSetting[], where: string): string {
     const hasInput = (input: string): boolean => settings.some(({ kind }) => INPUT_BY_KIND[kind] === input);
+    const inputs = formatInputs(settings);
     const steps = [
+        ...(inputs.includes(HIDDEN) ? [`fill in each ${HIDDEN} from the service on the host`] : []),
         ...(hasInput("files") ? ["copy each file from the host into the project"] : []),
         ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
         `add to the inputs of ${where}`,
     ];
-    return `To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}: \`${formatInputs(settings)}\``;
+    return `To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}: \`${inputs}\``;
 }
 
 /** How to give up a needed setting. `present` has the new node's settings. */
@@ -62,7 +64,7 @@ function formatInputs(settings: readonly LocalSetting[]): string {
 }
 
 function formatFlag({ name, value }: LocalSetting): string {
-    return `${name}=${SECRET_FLAG.test(name) ? "…" : redactToSingleLine(value, {})}`;
+    return `${name}=${SECRET_FLAG.test(name) ? HIDDEN : redactToSingleLine(value, {})}`;
 }
 
 function quote(text: string): string {

@@ -34,11 +34,11 @@ interface Tenant {
 
 /** `present`: the successor's settings, of which another drop-in may enable the same feature. */
 export function withNeeds(
-    lacking: readonly LocalSetting[],
+    lacking: readonly LackingSetting[],
     usage: NodeUsage | undefined,
     present: readonly LocalSetting[] = [],
 ): LackingSetting[] {
-    if (usage === undefined) return [...lacking];
+    if (usage === undefined) return lacking.filter(({ isOverridden }) => isOverridden !== true);
     const tenants = listTenants(usage);
     const homeless = tenants.filter((tenant) => !usage.remaining?.some((node) => node.ready && fits(tenant, node)));
     const describeHomeless = (tenant: Tenant | undefined, cause: string): string | undefined =>
@@ -56,9 +56,10 @@ export function withNeeds(
             return usage.node.providerId === undefined ? undefined : `Node ${usage.node.name} has a providerID`;
         return findRuntimeNeed(setting, usage, present);
     };
-    return lacking.map((setting) => {
+    return lacking.flatMap((setting): LackingSetting[] => {
         const neededBy = findNeed(setting);
-        return neededBy === undefined ? setting : { ...setting, neededBy };
+        if (neededBy !== undefined) return [{ ...setting, neededBy }];
+        return setting.isOverridden ? [] : [setting];
     });
 }
 

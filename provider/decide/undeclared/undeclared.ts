@@ -6,7 +6,7 @@ import type { NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import { DATA_DIR } from "../../model/machine/flags";
-import type { LocalSetting } from "../../model/machine/local-settings";
+import type { LackingSetting, LocalSetting } from "../../model/machine/local-settings";
 import { LABELS_ANNOTATION, TAINTS_ANNOTATION } from "../host/names";
 import { isControlPlaneTaint, parseTaint, taintId } from "../host/taints";
 import { ownershipMarkerOf } from "../identity/identity";
@@ -34,7 +34,7 @@ export interface NodeSetup {
 
 /** What a new node has, or would have. */
 export interface Supply {
-    /** The program's choices. Any value replaces the old node's, because the program's own edit is intended. */
+    /** The program's choices. Another value replaces the old node's, because the program's own edit is intended. */
     readonly declared: readonly LocalSetting[];
     /** What the node inherits, or was seen to have. Only the same value counts. */
     readonly present: readonly LocalSetting[];
@@ -59,17 +59,22 @@ export type DeclaringInputs = Pick<
 export function findUndeclared(setup: NodeSetup, inputs: DeclaringInputs): LocalSetting[] {
     const declared = [...declaredBy(inputs), ...recordedAsManaged(setup)];
     const settings = listSettings(setup).filter((setting) => !hasDefaultValue(setting));
-    return findLacking(settings, { declared, present: [], lacksKubelet: setup.role === "controller" });
+    const lacking = findLacking(settings, { declared, present: [], lacksKubelet: setup.role === "controller" });
+    return lacking.filter(({ isOverridden }) => isOverridden !== true);
 }
 
-export function findLacking<Setting extends LocalSetting>(settings: readonly Setting[], supply: Supply): Setting[] {
+export function findLacking(settings: readonly LackingSetting[], supply: Supply): LackingSetting[] {
     const declaredKeys = new Set(supply.declared.map(keyOf));
     const isDeclared = (setting: LocalSetting): boolean =>
         declaredKeys.has(keyOf(setting)) || (setting.path !== undefined && declaredKeys.has(setting.path));
-    const presentValues = new Set(supply.present.map(keyWithValue));
+    const values = new Set([...supply.declared, ...supply.present].map(keyWithValue));
     return settings
         .filter((setting) => supply.lacksKubelet !== true || !concernsKubelet(setting))
-        .filter((setting) => !isDeclared(setting) && !presentValues.has(keyWithValue(setting)));
+        .filter((setting) => !values.has(keyWithValue(setting)))
+        .flatMap((setting): LackingSetting[] => {
+            if (!isDeclared(setting)) return [setting];
+            return setting.kind === "label" ? [{ ...setting, isOverridden: true }] : [];
+        });
 }
 
 export function listSettings({ role, node, host, fileSettings }: NodeSetup): LocalSetting[] {
@@ -93,7 +98,7 @@ export function declaredBy(inputs: DeclaringInputs): LocalSetting[] {
     // The default `dataDir` counts as unset.
     const hasDataDir = dataDir !== DATA_DIR;
     return [
-        ...named("label", Object.keys(labels)),
+        ...Object.entries(labels).map(([name, value]): LocalSetting => ({ kind: "label", name, value })),
         ...named("taint", [...taints, ...startupTaints].map(parseTaint).map(taintId)),
         ...settingsOfDeclaredFlags(installFlags),
         ...named("data directory", hasDataDir ? [dataDir] : []),

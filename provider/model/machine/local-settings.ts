@@ -36,6 +36,8 @@ export interface RuntimeFeatures {
 
 /** A setting that a new node lacks, or would lack. */
 export interface LackingSetting extends LocalSetting {
+    /** The new node declares this label with another value. That is intended, unless something needs the old one. */
+    readonly isOverridden?: true;
     /** What depends on it, as a clause such as "DaemonSet default/ingress selects it". */
     readonly neededBy?: string;
 }

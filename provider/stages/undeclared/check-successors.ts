@@ -70,6 +70,20 @@ export const checkSuccessorSettings = stage(
     { retriesApi: true },
 );
 
+/** A shrink is never stopped. It may still be the second half of a replacement whose new nodes an earlier run has added. */
+export async function warnOfLostLabels(operation: Operation): Promise<void> {
+    const readNeeded = async (): Promise<LackingSetting[]> => {
+        const onNode = await readUndeclared(operation, undefined, commandDeadline());
+        const lacking = await findLackingWithNeeds(operation, onNode, { declared: [], present: [] });
+        return lacking.filter(({ neededBy }) => neededBy !== undefined);
+    };
+    const needed = (await checkOrWarn(operation.log, "what needs its labels", readNeeded())) ?? [];
+    if (needed.length > 0)
+        operation.log.warn(
+            `the removal loses what the program does not declare: ${describeSettings(needed)}. ${keepAdvice(needed, "a node that stays")}`,
+        );
+}
+
 /** A delete-first replacement has no successor yet, and only a flag is certain not to come from an image or a hook. */
 async function compareWithFutureJoin(
     operation: Operation,

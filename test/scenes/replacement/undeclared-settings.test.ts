@@ -301,6 +301,26 @@ describeScenes("a node's undeclared settings", __filename, [
         },
     },
     {
+        title: "keep a worker whose value of a label is needed, although its successor declares another value",
+        start: labelled,
+        async play(scene) {
+            await addIngress(scene);
+            const edit = workers("w3 w4", { labels: { "example.com/edge": "false" } });
+            assert.match(await scene.tryUp(edit), /label example.com\/edge \(DaemonSet default\/ingress selects it/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "warn of a needed label if one run adds the new workers and the next drops the old ones",
+        start: labelled,
+        async play(scene) {
+            await addIngress(scene);
+            await scene.up(workers("w1 w2 w3 w4"));
+            await scene.up(workers("w3 w4"));
+            assert.match(scene.warnings, /the removal loses .* \(DaemonSet default\/ingress selects it/);
+        },
+    },
+    {
         title: "stop neither a shrink nor the replacement of a dead worker",
         start: { ...start, pools: { pool: "w1 w2 w5" }, beforeAdoption: (scene) => label(scene, "w1 w2", EDGE) },
         async play(scene) {
