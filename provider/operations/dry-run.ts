@@ -286,6 +286,7 @@ async function runPlanChecks(
                 clusterFacts,
                 inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs,
                 valueChanges: plan.repair.values,
+                previousFiles: plan.changes.previous.files,
             };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }

@@ -40,6 +40,7 @@ import { around, pipeline, StepResult, step } from "./pipeline";
 import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 import { waitForNodeAndProcesses } from "./restart";
+import { syncManifests } from "../stages/manifests/sync-manifests";
 
 /** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
 const NO_MEMBER_YET = 0n;
@@ -63,6 +64,7 @@ export const addController = pipeline(
             recordJoin,
             deleteStaleNode,
             recordBeforeJoin,
+            step(syncManifests, { isJoin: true }),
             writeManagedFiles,
             step(syncConfiguration, files),
             syncProfileFiles,

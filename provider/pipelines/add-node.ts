@@ -14,6 +14,7 @@ import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
 import { removeJoinFiles, updateJoinSettings } from "./join-settings";
+import { syncManifests } from "../stages/manifests/sync-manifests";
 
 /**
  * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts
@@ -42,7 +43,11 @@ const joinOrAdopt = pipeline(
         // so update the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete
         // files are found in the host's own record of written files instead.
         const isResumed = resumedOperation !== undefined;
-        const writeFiles = isResumed && [step(checkDropIns, dropInsOfResumedJoin(operation, steps)), writeManagedFiles];
+        const writeFiles = isResumed && [
+            step(checkDropIns, dropInsOfResumedJoin(operation, steps)),
+            step(syncManifests, { isJoin: false }),
+            writeManagedFiles,
+        ];
         const outdatedSettings = outdatedJoinSettings(operation.inputs, operation.hostFacts, previousSettings);
         const updateSteps = outdatedSettings
             ? [writeFiles, step(updateJoinSettings, outdatedSettings)]

@@ -55,6 +55,7 @@ import {
     verifyVersionSwitch,
 } from "./switch-version";
 import { returnToService } from "./return-to-service";
+import { syncManifests } from "../stages/manifests/sync-manifests";
 
 /** If `verification` is given, the node's health is also checked after the last change. */
 export const changeNode = pipeline(
@@ -86,6 +87,7 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
     // Writes the `files` input to the host.
     files: ({ hostFacts }, { changes, isResumed }) => [
         (operation) => saveRestorePoint(operation, changes.previous),
+        step(syncManifests, { isJoin: false }),
         writeManagedFiles,
         requireWritesAfterReload,
         // The failed update may have been caused by a file that is now obsolete, so remove such files early. The

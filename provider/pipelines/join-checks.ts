@@ -32,6 +32,7 @@ import { checkRunningImages } from "../stages/upgrade/running-images";
 import { runBeforeAddAndRecheck } from "./before-add";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type StepResult, step, type Steps } from "./pipeline";
+import { checkManifests } from "../stages/manifests/sync-manifests";
 
 export interface JoinContext {
     /** The existing controllers, which test their network connection to a joining controller (safety.md 16). */
@@ -131,6 +132,13 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         dependsOnInfrastructure: true,
         steps: ({ kind }, { files }) =>
             kind === "controller" && (files?.captureFrom(planConfiguration) ?? planConfiguration),
+    },
+    {
+        name: "manifests",
+        requiredAccess: "cluster",
+        requiredInputs: ["files"],
+        dependsOnInfrastructure: true,
+        steps: (_, { leavingMemberIds }) => step(checkManifests, { isJoin: true, leavingMemberIds }),
     },
     {
         name: "flags",

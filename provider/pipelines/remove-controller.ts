@@ -53,6 +53,7 @@ import { drainAndRemove } from "./drain-and-remove";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { rescueVolumes } from "./rescue-volumes";
 import { rescuePolicyOf } from "../stages/workloads/overrides";
+import { handOverManifests } from "../stages/manifests/sync-manifests";
 
 /**
  * The remaining work of a controller's removal.
@@ -82,6 +83,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
             step(runOrSkipBeforeRemove, removal),
             member && step(backUpBefore, "remove"),
             step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove", removedMemberId)),
+            runOn(host, handOverManifests),
             deletesEtcdMemberFirst(removal) && step(deleteEtcdMemberIfPlanned, removal),
         ],
         shouldDrain: steps.order !== "leave-first" && node !== undefined && steps.drain,

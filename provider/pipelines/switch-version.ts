@@ -20,6 +20,7 @@ import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { pipeline, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
+import { syncManifests } from "../stages/manifests/sync-manifests";
 
 type FileChanges = Pick<Changes, "files" | "previous">;
 
@@ -59,7 +60,7 @@ export const switchVersion = pipeline(
         operation.kind === "controller" && extendLockLease,
         // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
         // for the other version.
-        changes.files && [writeManagedFiles, step(removeOldDropIns, changes)],
+        changes.files && [step(syncManifests, { isJoin: false }), writeManagedFiles, step(removeOldDropIns, changes)],
         replaceBinary,
         step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
     ],

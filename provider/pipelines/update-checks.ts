@@ -52,6 +52,7 @@ import { type Check, dryRunChecks } from "./checks";
 import { pipeline, StepResult, step } from "./pipeline";
 import { assumedReconfigurePlan } from "./reconfigure-node";
 import { checkOtherControllers } from "./restart";
+import { checkManifests } from "../stages/manifests/sync-manifests";
 
 export interface UpgradeContext {
     readonly upgrade: Upgrade;
@@ -112,6 +113,13 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         requiredInputs: ["files"],
         dependsOnInfrastructure: true,
         steps: (_, { changes }) => changes.files && checkFiles,
+    },
+    {
+        name: "manifests",
+        requiredAccess: "cluster",
+        requiredInputs: ["files"],
+        dependsOnInfrastructure: true,
+        steps: (_, { changes }) => changes.files && step(checkManifests, { isJoin: false }),
     },
     {
         name: "the k0s settings",

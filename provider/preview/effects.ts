@@ -18,6 +18,7 @@ import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
 import { declaredChangesOf, describeSettingEffects } from "./settings";
 import { type Impact, isDynamicChange, permits, worstImpact } from "../model/rollout/impact";
 import { needsMaintenance } from "../state/pending-maintenance";
+import { describeManifestEffects } from "./manifest-effects";
 
 const RESTART_EFFECT = "k0s restarts without a drain";
 export const LOST_HOST_EFFECT = "dropped from the state (declared gone in a restore)";
@@ -62,7 +63,7 @@ export function announceUpdate(
     const others = describeSettingEffects(declaredChangesOf(old, news));
     if (old.movedTo !== undefined)
         others.push(`${old.movedTo} is the same machine as ${old.host}, so nothing is erased`);
-    if (hasChanged("files")) others.push("files are written");
+    if (hasChanged("files")) others.push("files are written", ...describeManifestEffects(old, news));
     if (restartsRuntime) others.push("containerd restarts");
     if (hasChanged("labels", "taints")) others.push("the Node is patched");
     if (old.role !== "worker" && hasDrift(old.drift, "settings-interrupted", "change-unverified"))
@@ -213,7 +214,7 @@ export interface ReplacementOrder {
 export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {
     const isUnprobed = !previewsLive(news) || containsUnknown([news["host"], news["connection"]]);
     const mayBeMoved = optionsOf(news).followsMovedHosts && news["host"] !== old.host && isUnprobed;
-    const steps = describeReplacement(old, news, order);
+    const steps = [describeReplacement(old, news, order), ...describeManifestEffects(old, news)].join("; ");
     return mayBeMoved ? `${steps}. A new address of the same machine would not replace it` : steps;
 }
 

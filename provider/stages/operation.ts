@@ -3,7 +3,7 @@ import type { HostVolumes } from "../adapters/host/host-volumes";
 import type { RecordedNode } from "../decide/identity/recorded-nodes";
 import type { NodeInCluster } from "../decide/rollout/unfinished-update";
 import type { RunBackups } from "../model/recovery/backups";
-import type { ClusterFacts, NodeObject } from "../model/cluster";
+import type { ClusterFacts, Member, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { ValueChanges } from "../model/settings/declared-values";
 import type { DrainMemory } from "../model/drains/drain-memory";
@@ -56,6 +56,8 @@ export interface Operation {
     readonly progress: Progress;
     /** Set for an update. */
     readonly valueChanges?: ValueChanges | undefined;
+    /** The `files` input in the resource's state. Set for an update, and for a controller's replacement. */
+    readonly previousFiles?: NodeInputs["files"] | undefined;
     /** The node's `diff` has announced no restart of k0s (safety.md 42). */
     readonly keepsRunning?: boolean;
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
@@ -149,6 +151,13 @@ export interface Peers {
     openWorkers(count: number): Promise<HostContext[]>;
     /** Whether SSH to such a worker was tried, and got no response. */
     isWorkerUnreachable(owner: string | undefined): Promise<boolean>;
+    /** Connects to the host of an etcd member, even one that the program lacks. Undefined if that fails. */
+    openMember(member: Member): Promise<MemberHost | undefined>;
+}
+
+export interface MemberHost extends HostContext, Pick<Operation, "previousFiles"> {
+    /** The paths in the `files` input of the host's resource, if this run has seen that resource in the program. */
+    readonly programPaths?: readonly string[] | undefined;
 }
 
 /** For an operation on a peer, which must not reach out to further nodes in its turn. */
@@ -161,6 +170,7 @@ export const NO_PEERS: Peers = {
     },
     openWorkers: () => Promise.resolve([]),
     isWorkerUnreachable: () => Promise.resolve(false),
+    openMember: () => Promise.resolve(undefined),
 };
 
 export interface PeerNode {
@@ -278,7 +288,16 @@ export interface HostContext extends Pick<
 export interface InstallContext
     extends
         HostContext,
-        Pick<Operation, "valueChanges" | "keepsRunning" | "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
+        Pick<
+            Operation,
+            | "valueChanges"
+            | "previousFiles"
+            | "keepsRunning"
+            | "token"
+            | "nodeName"
+            | "peerAddress"
+            | "wasAlreadyChanged"
+        > {
     readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
     readonly cluster: { readonly config: unknown; readonly helperControllerFacts: { readonly clusterId: string } };
 }

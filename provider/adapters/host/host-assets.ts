@@ -27,6 +27,10 @@ export interface HostAssets {
     findDropInError(trial: DropInTrial, deadline: Deadline): Promise<{ readonly line?: number } | undefined>;
     /** Removes the files, then the directories that are empty, children first. Returns what could not be removed. */
     remove(files: readonly string[], directories: readonly string[], deadline: Deadline): Promise<readonly string[]>;
+    /** Copies the files to a new directory in `PRESERVE_DIRECTORY`, and returns that directory. */
+    keepCopies(files: readonly string[], deadline: Deadline): Promise<string>;
+    /** Moves the content of `from` into `directory` and removes `obsoleteFiles`, in one step. See move-tree.sh. */
+    moveTree(from: string, directory: string, obsoleteFiles: readonly string[], deadline: Deadline): Promise<void>;
 
     /** The locally added SELinux file context rules. Fails if `semanage` is missing. */
     selinuxRules(deadline: Deadline): Promise<readonly SelinuxRule[]>;

@@ -211,6 +211,8 @@ export interface DirsToEmpty extends InstallDirs {
     readonly logs?: readonly string[];
     /** Encryption key files, which are preserved even if they are disposable or in a directory of k0s. */
     readonly encryptionKeyFiles?: readonly string[];
+    /** Manifests, which are preserved like the keys. */
+    readonly manifests?: readonly string[];
     /** The node's `--cri-socket`, if it has its own container runtime. */
     readonly criSocket?: string;
 }

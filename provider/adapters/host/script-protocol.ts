@@ -18,6 +18,8 @@ export const SCRIPT_NAMES = [
     "read-files",
     "write-file",
     "move-file",
+    "move-tree",
+    "keep-copies",
     "remove-files",
     "exists",
     "file-size",

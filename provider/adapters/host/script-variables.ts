@@ -19,7 +19,7 @@ export function directoryVariables({ dataDir, kubeletRootDir }: InstallDirs): Sc
  * saves logs, encryption keys and unrecognised files to `PRESERVE_DIR`.
  */
 export function resetScriptVariables(dirs: DirsToEmpty, host: string): ScriptVariables {
-    const { disposable = [], logs = [], encryptionKeyFiles = [], criSocket = "" } = dirs;
+    const { disposable = [], logs = [], encryptionKeyFiles = [], manifests = [], criSocket = "" } = dirs;
     return {
         ...directoryVariables(dirs),
         CRI_SOCKET: criSocket,
@@ -28,7 +28,7 @@ export function resetScriptVariables(dirs: DirsToEmpty, host: string): ScriptVar
         KUBELET_ENTRIES: joinLines([...KUBELET_ENTRIES], host),
         DISPOSABLE: joinLines(disposable, host),
         LOGS: joinLines(logs, host),
-        KEYS: joinLines(encryptionKeyFiles, host),
+        KEYS: joinLines([...encryptionKeyFiles, ...manifests], host),
         PRESERVE_DIR: PRESERVE_DIRECTORY,
     };
 }

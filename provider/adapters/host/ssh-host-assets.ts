@@ -15,6 +15,7 @@ import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { RunScript } from "./script-protocol";
 import { joinLines, splitOutputLines, formatMode } from "./script-variables";
+import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 
 /** A line from describe-files.sh: `<kind> <mode> <user> <group> <sha256 or -> <size> <mtime>`. */
 const FILE_FACTS_PATTERN = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
@@ -120,6 +121,21 @@ export class SshHostAssets implements HostAssets {
     ): Promise<readonly string[]> {
         const values = { FILES: this.toScriptList(files), DIRECTORIES: this.toScriptList(directories) };
         return splitOutputLines(await this.run("remove-material", values, "removing files", deadline));
+    }
+
+    async keepCopies(files: readonly string[], deadline: Deadline): Promise<string> {
+        const values = { FILES: this.toScriptList(files), PRESERVE_DIR: PRESERVE_DIRECTORY };
+        return (await this.run("keep-copies", values, "preserving files", deadline)).toString();
+    }
+
+    async moveTree(
+        from: string,
+        directory: string,
+        obsoleteFiles: readonly string[],
+        deadline: Deadline,
+    ): Promise<void> {
+        const values = { FROM: from, DIRECTORY: directory, FILES: this.toScriptList(obsoleteFiles) };
+        await this.run("move-tree", values, `updating ${directory}`, deadline);
     }
 
     async selinuxRules(deadline: Deadline): Promise<readonly SelinuxRule[]> {

@@ -9,6 +9,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
+import type { StackObject } from "../../model/machine/manifest-files";
 import type { RawObject } from "../../model/raw-object";
 import type { SelectorRequirement } from "../../model/drains/selector";
 import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
@@ -153,6 +154,8 @@ export interface KubeSystem {
     daemonSets(): Promise<readonly DaemonSet[]>;
     /** The Deployments, DaemonSets and Helm charts that k0s applies. */
     rollouts(): Promise<readonly SystemRollout[]>;
+    /** The objects of all stacks that k0s could prune. Sends a request for every kind of object. */
+    stackObjects(): Promise<readonly StackObject[]>;
     /** Undefined if the cluster has no Service `kube-dns`. */
     dns(): Promise<ClusterDns | undefined>;
 }

@@ -94,7 +94,7 @@ export class OwnerClient {
 }
 
 /** A conversion webhook or an aggregated API server may be down, for example because the drain has evicted it. */
-async function unlessRejected<T>(request: Promise<T>): Promise<T | undefined> {
+export async function unlessRejected<T>(request: Promise<T>): Promise<T | undefined> {
     try {
         return await request;
     } catch (error) {
@@ -103,7 +103,7 @@ async function unlessRejected<T>(request: Promise<T>): Promise<T | undefined> {
     }
 }
 
-function groupPathOf(apiVersion: string): string {
+export function groupPathOf(apiVersion: string): string {
     return `/${apiVersion.includes("/") ? "apis" : "api"}/${apiVersion.split("/").map(encodeURIComponent).join("/")}`;
 }
 

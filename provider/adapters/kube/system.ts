@@ -21,6 +21,8 @@ import { JsonReader } from "./json-reader";
 import type { Annotations, KubeSystem } from "./index";
 import { findCondition, parsePod, parseToleration } from "./parse";
 import { COMPONENT_LABEL, buildProbePod } from "./probe-pod";
+import type { StackObject } from "../../model/machine/manifest-files";
+import { listStackObjects } from "./stack-objects";
 
 const NAMESPACE = "kube-system";
 const SYSTEM_PODS_PATH = "/api/v1/namespaces/kube-system/pods";
@@ -52,6 +54,10 @@ export class SystemClient implements KubeSystem {
         for (const { node, pod } of podsWithNodes)
             if (node !== undefined && pod !== undefined) byNode.set(node, [...(byNode.get(node) ?? []), pod]);
         return byNode;
+    }
+
+    stackObjects(): Promise<readonly StackObject[]> {
+        return listStackObjects(this.requester);
     }
 
     async createProbePod(name: string, nodeName: string, image: string): Promise<void> {

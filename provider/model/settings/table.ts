@@ -121,7 +121,7 @@ const ROWS: readonly SettingRow[] = [
         effect: "none",
         names: disabled("coredns kube-proxy metrics-server network-provider konnectivity-server"),
         when: "added",
-        note: "its pods keep running; to remove them, delete its directory in <dataDir>/manifests on every controller",
+        note: "its pods keep running; k0s no longer updates them",
     },
     {
         effect: "none",

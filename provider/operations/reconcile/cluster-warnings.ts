@@ -14,6 +14,11 @@ import { isFirstInRun } from "../../run/once";
 import { lookUpService, observeCluster } from "../../stages/health/observe-cluster";
 import { checkExternalApiAddress } from "./api-servers";
 import type { Session } from "./session";
+import { openMemberHost } from "./member-hosts";
+import { hostContextOf } from "./target";
+import { isAdministratorsManifest, listStackFiles } from "../../stages/manifests/read-manifests";
+import { compareStacks } from "../../stages/manifests/stack-warnings";
+import { commandDeadline } from "../../stages/timing";
 
 /** The warnings of a refresh and of `inspect` that need probes of their own. `select` receives those that all controllers share. */
 export async function probeClusterWarnings(
@@ -21,13 +26,40 @@ export async function probeClusterWarnings(
     facts: Facts,
     select = (_check: string, warnings: string[]): string[] => warnings,
 ): Promise<string[]> {
-    const [address, components, versions] = await Promise.all([
+    const [address, components, versions, manifests] = await Promise.all([
         checkExternalApiAddress(session, facts),
         checkClusterComponents(session, facts),
         checkVersions(session, facts),
+        bestEffort(checkManifestCopies(session, facts)),
     ]);
     const isWorker = session.inputs.role === "worker";
-    return [...(isWorker ? address : select("address", address)), ...components, ...select("versions", versions)];
+    return [
+        ...(isWorker ? address : select("address", address)),
+        ...components,
+        ...select("versions", versions),
+        ...(manifests ?? []),
+    ];
+}
+
+/** Runs once for each cluster, on the first controller that has an administrator's manifest. */
+async function checkManifestCopies(session: Session, facts: Facts): Promise<string[]> {
+    const { run, target, inputs } = session;
+    const { cluster: clusterFacts } = facts;
+    const host = ownHostOf(facts);
+    if (inputs.role === "worker" || host === undefined) return [];
+    const names = await listStackFiles(hostContextOf(target, inputs, host), commandDeadline());
+    if (
+        !names.some(isAdministratorsManifest) ||
+        !isFirstInRun(run, clusterFacts.helperController.clusterId, "manifests")
+    )
+        return [];
+    const hosts = await Promise.all(
+        clusterFacts.members.map((member) => openMemberHost(run, { ...session, clusterFacts }, member)),
+    );
+    return compareStacks(
+        hosts.filter((member) => member !== undefined),
+        commandDeadline(),
+    );
 }
 
 /** Runs once for each cluster, and also on each controller while their versions differ. */

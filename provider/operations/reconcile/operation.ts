@@ -99,6 +99,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         nodeName: facts.nodeName,
         peerAddress: facts.peerAddress,
         machineFacts: ownHostOf(facts),
+        previousFiles: run.outputs.controllers.find(inputs.owner)?.outs.files,
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
         backups: run.clusterOf(clusterId).backups,
         isForDeadNode: false,

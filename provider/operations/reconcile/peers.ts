@@ -8,6 +8,7 @@ import { findDependentInputs, validDependentInputs } from "./dependents";
 import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
 import { isConnectionLost } from "./retry-policy";
 import { permits } from "../../model/rollout/impact";
+import { openMemberHost } from "./member-hosts";
 
 /** Each unreachable worker costs a connection timeout, so only this many are tried for each one that is needed. */
 const ATTEMPTS_PER_WORKER = 2;
@@ -51,6 +52,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
             const hosts = await Promise.all(candidates.map((worker) => tryConnectAndProbe(worker)));
             return hosts.flatMap((host) => ("skipped" in host ? [] : host)).slice(0, count);
         },
+        openMember: (member) => openMemberHost(run, operation, member),
         async isWorkerUnreachable(owner) {
             const worker = findDependentInputs(run, inputs, owner);
             if (worker === undefined || risksLeakingCredentials(worker)) return false;
@@ -71,6 +73,7 @@ async function openPeer(run: Run, operation: Operation, state: NodeOutputs): Pro
         nodeName,
         token,
         peerAddress,
+        previousFiles: undefined,
         component: run.program.lifecycleOf(inputs).component,
         keepsRunning: !permits(run.outputs.announced.get(token), "restart"),
         progress: newProgress(state.installedBinary),

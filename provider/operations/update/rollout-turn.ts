@@ -139,6 +139,7 @@ export function turnOperationOf(round: TurnRound): HostOperation {
         {
             inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } },
             valueChanges: plan.repair.values,
+            previousFiles: plan.changes.previous.files,
             keepsRunning,
         },
     );

@@ -1,6 +1,6 @@
 /**
  * Makes the files on a host match the node's `files` input. Only "managed" files, which pulumi-mke itself created, may
- * be overwritten or deleted.
+ * be overwritten or deleted. replaceable-files.ts has the exceptions.
  *
  * pulumi-mke tracks managed files in the "marker", its state file on the host. The marker holds:
  * - The paths of the files and directories that pulumi-mke created (`getCreatedItems`).
@@ -40,6 +40,8 @@ import { COMMAND_SECONDS } from "../timing";
 import { parentDirectories, isManagedFile } from "./copy-files";
 import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
 import { hostRefusal } from "../refusal";
+import { manifestNameOf } from "../../model/machine/manifest-files";
+import { findWritePermission, keepCopies, type WritePermission } from "./replaceable-files";
 
 const CHECK_STAGE = "checking files";
 const COPY_STAGE = "copying files";
@@ -61,6 +63,7 @@ interface FilesPlan {
     readonly filesToKeep: readonly (PathPermissions & { readonly markerEntry: string })[];
     /** Directories to create, parents first. */
     readonly directories: readonly string[];
+    readonly pathsToPreserve: readonly string[];
 }
 
 const hasFiles = ({ inputs }: InstallContext): boolean => Object.keys(inputs.files).length > 0;
@@ -85,8 +88,13 @@ export const writeManagedFiles = onlyIf(
         ({ timeouts }) => timeouts.files,
         async (operation: InstallContext, deadline: Deadline) => {
             const { target, heldLock } = operation;
-            const { filesToWrite, filesToKeep, directories } = await planFiles(operation, COPY_STAGE, deadline);
+            const { filesToWrite, filesToKeep, directories, pathsToPreserve } = await planFiles(
+                operation,
+                COPY_STAGE,
+                deadline,
+            );
             await heldLock.assertHeld();
+            await keepCopies(operation, pathsToPreserve, deadline);
             for (const { path, isNew } of filesToWrite) if (!isNew) await keepPreviousBundle(operation, path, deadline);
             const markerEntries = {
                 ...recordedFiles(operation),
@@ -246,8 +254,12 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     const factsByPath = new Map((await target.assets.statFiles(paths, deadline)).map((facts) => [facts.path, facts]));
     const hasDesiredContent = ({ path, sha256 }: DesiredFile): boolean => factsByPath.get(path)?.sha256 === sha256;
     const differingFiles = filesToInspect.filter((file) => !hasDesiredContent(file));
-    const unmanagedFiles = differingFiles.filter(({ path }) => !mayWrite(operation, factsByPath.get(path)));
-    refuseUnmanagedFiles(operation, stageName, unmanagedFiles);
+    const permissions = await Promise.all(
+        differingFiles.map(({ path }) => findWritePermission(operation, factsByPath.get(path), deadline)),
+    );
+    const pathsWith = (permission: WritePermission): string[] =>
+        differingFiles.filter((_, index) => permissions[index] === permission).map(({ path }) => path);
+    refuseUnmanagedFiles(operation, stageName, pathsWith("none"));
     const filesToWrite = differingFiles.map((file) => ({
         ...file,
         isNew: factsByPath.get(file.path)?.kind === "absent",
@@ -263,7 +275,7 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     ];
     await refuseUnknownOwners(operation, [...filesToWrite, ...filesToKeep], stageName, deadline);
     const directories = paths.filter((path) => factsByPath.get(path)?.kind === "absent" && !(path in inputs.files));
-    return { filesToWrite, filesToKeep, directories };
+    return { filesToWrite, filesToKeep, directories, pathsToPreserve: pathsWith("copy-first") };
 }
 
 /** True if pulumi-mke wrote the file, and the probe found the content that the marker records. */
@@ -289,17 +301,17 @@ export async function sha256OfInput(path: string, file: HostFile): Promise<strin
     }
 }
 
-function mayWrite(operation: InstallContext, existing: FileFacts | undefined): boolean {
-    if (existing === undefined || existing.kind === "absent") return true;
-    return existing.kind === "file" && isManagedFile(operation, existing.path);
-}
-
-function refuseUnmanagedFiles(operation: InstallContext, stageName: string, files: readonly PathPermissions[]): void {
-    if (files.length === 0) return;
+function refuseUnmanagedFiles(operation: InstallContext, stageName: string, paths: readonly string[]): void {
+    if (paths.length === 0) return;
+    const hasManifest = paths.some((path) => manifestNameOf(path, operation.inputs.dataDir) !== undefined);
     throw hostRefusal(operation, {
         stage: stageName,
-        what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
-        advice: "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
+        what: `\`files\` would overwrite files that pulumi-mke did not create: ${paths.join(", ")}`,
+        advice: [
+            "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
+            // k0s would delete the objects of a removed manifest.
+            hasManifest ? undefined : "Or remove each file from the host, or use another path in `files`.",
+        ],
     });
 }
 

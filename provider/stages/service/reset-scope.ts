@@ -21,7 +21,9 @@ import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 import type { FileReference } from "../../model/host";
 import { findFileReferences } from "../files/referenced-files";
 import type { HostContext } from "../operation";
-import { getCreatedItems } from "../record-operation";
+import { currentMarker, getCreatedItems } from "../record-operation";
+import { isGeneratedByK0s, manifestsDirectory } from "../../model/machine/manifest-files";
+import { listStackFiles } from "../manifests/read-manifests";
 
 const STAGE = "checking the directories";
 
@@ -41,6 +43,7 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     return {
         dataDir,
         ...omitUndefined({ kubeletRootDir, criSocket: lastFlagValue(args, "--cri-socket") }),
+        ...(kind === "controller" && { manifests: await listUndeclaredManifests(machine, deadline) }),
         ...classifyFiles({
             args,
             references: kind === "worker" ? [] : await readConfigReferences(machine, configPath, deadline),
@@ -50,6 +53,17 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
             isLastController: isLastController || record?.endsCluster === true,
         }),
     };
+}
+
+/** The files in k0s's stacks that neither k0s nor the `files` input can create again. */
+async function listUndeclaredManifests(machine: HostContext, deadline: Deadline): Promise<string[]> {
+    const names = (await listStackFiles(machine, deadline)).filter((name) => !isGeneratedByK0s(name));
+    const { files = {} } = currentMarker(machine);
+    const isAsWritten = (path: string): boolean =>
+        files[path]?.split(" ")[0] === (machine.hostFacts.files?.[path]?.sum ?? "");
+    return names
+        .map((name) => `${manifestsDirectory(machine.inputs.dataDir)}/${name}`)
+        .filter((path) => !isAsWritten(path));
 }
 
 /**

@@ -59,6 +59,8 @@ export function fakeAssets(
             removed.forEach((path) => files.delete(path));
             return [];
         },
+        keepCopies: async () => "/var/lib/pulumi-mke/preserved/1",
+        moveTree: () => Promise.reject(new Error("the scenes test manifests")),
         selinuxRules: async () => [...state.rules],
         labelSelinux: async ({ add = [], delete: removed = [] }) => {
             const kept = state.rules.filter(({ pattern }) => !removed.includes(pattern));

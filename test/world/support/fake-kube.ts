@@ -102,6 +102,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             podsByNode: async () => new Map(),
             daemonSets: async () => [],
             rollouts: async () => [],
+            stackObjects: async () => [],
             dns: async () => undefined,
             createProbePod: noop,
             annotatePod: noop,

@@ -3,7 +3,7 @@
 #   DATA_ENTRIES, KUBELET_ENTRIES  names that k0s and the kubelet create
 #   DISPOSABLE                     files that are deleted with k0s; for a directory, the directory but not its content
 #   LOGS                           path prefixes of logs, which are moved wherever in the directories they are
-#   KEYS                           files that are copied, so that k0s can still start if the reset is interrupted
+#   KEYS                           keys and manifests; copied, so that k0s can still start if the reset is interrupted
 # and PRESERVE_DIR, which gets a new subdirectory for each run that saves something.
 # shellcheck disable=SC2154 # data and kubelet are set by lib-directories.sh
 

@@ -40,6 +40,8 @@ export class EventLog {
     listener: ((event: SimEvent) => void) | undefined;
     /** Called before `listener`, which tests replace, and which may change the simulation. */
     auditor: ((event: SimEvent) => void) | undefined;
+    /** Called before each of the provider's scripts runs. */
+    beforeScript: (() => void) | undefined;
 
     constructor(private readonly clock: SimClock) {}
 

@@ -35,6 +35,23 @@ export const FILE_SCRIPTS = {
         files.rename(source, destination);
     },
 
+    "move-tree"({ files }, args): undefined {
+        const [from, directory] = [args.get("FROM"), args.get("DIRECTORY")];
+        for (const path of filesBelow(files, from)) files.rename(path, directory + path.slice(from.length));
+        for (const path of args.lines("FILES")) {
+            files.remove(path);
+            files.rmdirIfEmpty(parentOf(path));
+        }
+        const prefix = from.replace(/[^-]*$/, "");
+        for (const path of pathsIn(files, parentOf(from))) if (path.startsWith(prefix)) files.removeTree(path);
+    },
+
+    "keep-copies"({ files }, args) {
+        const directory = `${args.get("PRESERVE_DIR")}/${files.list(args.get("PRESERVE_DIR")).length + 1}`;
+        for (const path of args.lines("FILES")) files.write(directory + path, files.read(path) ?? "", files.mode(path));
+        return directory;
+    },
+
     "remove-files"({ files }, args): undefined {
         for (const path of args.lines("FILES")) files.remove(rejectDirectory(files, path));
         files.rmdirIfEmpty(args.get("EMPTY_DIRECTORY"));

@@ -44,6 +44,7 @@ export async function runScript(host: SimHost, script: DecodedScript): Promise<S
         events.add("refused", name, { host: host.name });
         return refusal;
     }
+    events.beforeScript?.();
     const loggedValues = Object.entries(values).filter(([key]) => !UNLOGGED_VARIABLES.has(key));
     events.add("program", name, { host: host.name, values: Object.fromEntries(loggedValues) });
     const injectedError = host.failingScripts.get(name);

@@ -13,6 +13,7 @@ const SCALABLE: readonly Resource[] = [RESOURCES.deployments, RESOURCES.replicaS
 
 /** Lists the resources of the group version in the path. Returns undefined if the cluster does not serve that version. */
 export function discover(cluster: SimCluster, path: string): ApiResponse | undefined {
+    if (path === "/apis") return { status: 200, content: { kind: "APIGroupList", groups: listGroups(cluster) } };
     const [, group = "", version] = /^\/(?:api|apis\/([^/]+))\/([^/]+)\/?$/.exec(path) ?? [];
     if (version === undefined) return undefined;
     const customPlurals = cluster.store.list(RESOURCES.crds).map(({ metadata }) => metadata.name.replace(/\..*/, ""));
@@ -23,6 +24,18 @@ export function discover(cluster: SimCluster, path: string): ApiResponse | undef
     if (resources.length === 0) return undefined;
     const groupVersion = group === "" ? version : `${group}/${version}`;
     return { status: 200, content: { kind: "APIResourceList", apiVersion: "v1", groupVersion, resources } };
+}
+
+function listGroups({ store }: SimCluster): object[] {
+    const custom = store.list(RESOURCES.crds).flatMap(({ spec = {} }) => {
+        const { group = "", versions = [] } = spec as { group?: string; versions?: { name: string }[] };
+        return versions.map(({ name }) => ({ group, version: name }));
+    });
+    const served = [...Object.values(RESOURCES), ...custom].filter(({ group }) => group !== "");
+    return [...new Set(served.map(({ group }) => group))].map((name) => {
+        const versions = new Set(served.filter(({ group }) => group === name).map(({ version }) => version));
+        return { name, versions: [...versions].map((version) => ({ groupVersion: `${name}/${version}`, version })) };
+    });
 }
 
 /** Describes a resource and its subresources. As in Kubernetes, `status` has the same kind as its resource. */

@@ -1,0 +1,38 @@
+/** Which existing files the `files` input may overwrite, although pulumi-mke did not write them for it (safety.md 15). */
+import type { FileFacts } from "../../adapters/host/host-assets";
+import type { Deadline } from "../../basics/deadline";
+import { isImageBundle } from "../../model/machine/image-bundles";
+import { manifestNameOf } from "../../model/machine/manifest-files";
+import { desiredSha256 } from "../../model/options/files";
+import { readCopyRecord } from "../manifests/read-manifests";
+import type { HostContext, InstallContext } from "../operation";
+import { isManagedFile } from "./copy-files";
+
+/** "copy-first": the file is unchanged since it was inherited, or has the content that the program declared before. */
+export type WritePermission = "write" | "copy-first" | "none";
+
+export async function findWritePermission(
+    operation: InstallContext,
+    existing: FileFacts | undefined,
+    deadline: Deadline,
+): Promise<WritePermission> {
+    if (existing === undefined || existing.kind === "absent") return "write";
+    if (existing.kind !== "file") return "none";
+    const { inputs, previousFiles } = operation;
+    const { path, sha256 } = existing;
+    const name = manifestNameOf(path, inputs.dataDir);
+    const inheritedSum = name === undefined ? undefined : (await readCopyRecord(operation, deadline))[name];
+    if (inheritedSum === undefined && isManagedFile(operation, path)) return "write";
+    const knownSums = [inheritedSum, desiredSha256(previousFiles?.[path])];
+    return knownSums.includes(sha256) && !isImageBundle(path, inputs) ? "copy-first" : "none";
+}
+
+export async function keepCopies(
+    { target, log }: HostContext,
+    paths: readonly string[],
+    deadline: Deadline,
+): Promise<void> {
+    if (paths.length === 0) return;
+    const directory = await target.assets.keepCopies(paths, deadline);
+    log.line(`preserved in ${directory} on ${target.address} (root only): ${paths.join(", ")}`, "quiet");
+}
