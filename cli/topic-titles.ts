@@ -31,7 +31,6 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "upgrade-failed": "An upgrade stopped at a node",
     "maintenance-failed": "Maintenance stopped at a node",
     "configuration-files": "A file that a new controller needs is missing or conflicts",
-    manifests: "A controller's manifests lack objects that k0s would delete",
     "k0s-settings": "A change of installFlags, taints or k0sConfig cannot be applied",
     "living-node": "The address has a different machine, but the original node is alive",
     "lone-controller": "The only known controller is down",

@@ -29,7 +29,6 @@ export const TOPICS = [
     "upgrade-failed",
     "maintenance-failed",
     "configuration-files",
-    "manifests",
     "k0s-settings",
     "living-node",
     "lone-controller",

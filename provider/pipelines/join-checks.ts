@@ -138,7 +138,7 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         requiredAccess: "cluster",
         requiredInputs: ["files"],
         dependsOnInfrastructure: true,
-        steps: (_, { leavingMemberIds }) => step(checkManifests, { isJoin: true, leavingMemberIds }),
+        steps: () => step(checkManifests, { isJoin: true }),
     },
     {
         name: "flags",

@@ -9,7 +9,7 @@ import type { ValueChanges } from "../model/settings/declared-values";
 import type { DrainMemory } from "../model/drains/drain-memory";
 import type { NodeHealth } from "../model/checks/health";
 import type { Directories, HostFacts, HostMarker, Origin } from "../model/host";
-import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
+import type { HookInputs, HostFile, NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStartEvidence } from "../model/checks/kubelet-start";
 import type { RemovalContext } from "../model/program/manifest";
 import type { HeldLock } from "../lock";
@@ -156,8 +156,8 @@ export interface Peers {
 }
 
 export interface MemberHost extends HostContext, Pick<Operation, "previousFiles"> {
-    /** The paths in the `files` input of the host's resource, if this run has seen that resource in the program. */
-    readonly programPaths?: readonly string[] | undefined;
+    /** The `files` input of the host's resource, if this run has seen that resource in the program. */
+    readonly programFiles?: Readonly<Record<string, Partial<HostFile>>> | undefined;
 }
 
 /** For an operation on a peer, which must not reach out to further nodes in its turn. */

@@ -15,6 +15,8 @@ export interface StackFile {
      * - "copy": it is unchanged since pulumi-mke copied it from another controller.
      */
     readonly origin: "declared" | "dropped" | "copy" | "administrator";
+    /** The program declares this content for the controller now. */
+    readonly isCurrent?: boolean;
 }
 
 /** One controller's stack directory, without the files that k0s generates. */
@@ -34,8 +36,8 @@ export interface StackFacts {
     readonly isSharedWithK0s: boolean;
     /** The target's `files` input. */
     readonly declared: Checksums;
-    /** The names that the `files` input of the target's resource had before this run. */
-    readonly previouslyDeclared: readonly string[];
+    /** What the `files` input of the target's resource had before this run. */
+    readonly previouslyDeclared: Checksums;
     /** Whether another controller's `files` input has, or may have, this manifest. */
     readonly isDeclaredElsewhere: (name: string) => boolean;
 }
@@ -62,17 +64,21 @@ export function planStack(facts: StackFacts, evidence?: ObjectEvidence): StackPl
     const deleted = listDeleted(facts, copies);
     // The copies of an interrupted join may be outdated.
     const kept = checksumsOf(own, ({ origin }) => !isJoin || origin !== "copy");
-    const mergeWith = (source?: StackCopy): Checksums => {
-        const entries = Object.entries({ ...checksumsOf(source), ...kept, ...declared });
-        return Object.fromEntries(entries.filter(([name]) => !deleted.includes(name)));
-    };
+    // The leader may be a predecessor, which has an older version of what its successor declares.
+    const current = Object.fromEntries(
+        others.flatMap((copy) => Object.entries(checksumsOf(copy, ({ isCurrent }) => isJoin && isCurrent === true))),
+    );
+    const mergeWith = (source?: StackCopy): Checksums =>
+        without({ ...checksumsOf(source), ...current, ...kept, ...declared }, deleted);
     const leader = copies.find(({ isLeader }) => isLeader);
     const sources = [...new Set([...(leader === undefined ? [] : [leader]), ...(isJoin ? others : copies)])];
     const candidates = sources.length === 0 ? [mergeWith()] : sources.map(mergeWith);
     const [preferred = {}] = candidates;
     // The program's edit of a file replaces the objects of the version that it declared before.
-    const isSuperseded = ([name, { origin }]: [string, StackFile]): boolean =>
-        deleted.includes(name) || (name in declared && (origin === "declared" || origin === "dropped"));
+    const isSuperseded = ([name, { origin, sha256 }]: [string, StackFile]): boolean => {
+        const wasDeclared = origin === "declared" || origin === "dropped" || facts.previouslyDeclared[name] === sha256;
+        return deleted.includes(name) || (wasDeclared && (name in declared || name in current));
+    };
     const isKept = (entry: [string, StackFile]): boolean =>
         preferred[entry[0]] === entry[1].sha256 || isSuperseded(entry);
     const coversLeader = leader !== undefined && Object.entries(leader.files).every(isKept);
@@ -95,7 +101,7 @@ function listDeleted(facts: StackFacts, copies: readonly StackCopy[]): string[] 
     const dropped = copies.flatMap((copy) => Object.keys(checksumsOf(copy, ({ origin }) => origin === "dropped")));
     const isHeld = (name: string): boolean =>
         copies.some(({ files }) => files[name]?.origin === "declared" || files[name]?.origin === "administrator");
-    return [...new Set([...facts.previouslyDeclared, ...dropped])].filter(
+    return [...new Set([...Object.keys(facts.previouslyDeclared), ...dropped])].filter(
         (name) => !(name in facts.declared) && !facts.isDeclaredElsewhere(name) && !isHeld(name),
     );
 }
@@ -122,8 +128,14 @@ export function mustRefuse({ own, isJoin, declared }: StackFacts, { lacking }: S
 
 /** Another controller's files afterwards. It gets what the target declares, but keeps its own version of a file. */
 export function planOtherCopy({ declared }: StackFacts, { deleted }: StackPlan, copy: StackCopy): Checksums {
-    const inherited = Object.entries(checksumsOf(copy)).filter(([name]) => !deleted.includes(name));
-    return { ...Object.fromEntries(inherited), ...declared, ...checksumsOf(copy, ({ origin }) => origin !== "copy") };
+    return without(
+        { ...checksumsOf(copy), ...declared, ...checksumsOf(copy, ({ origin }) => origin !== "copy") },
+        deleted,
+    );
+}
+
+function without(files: Checksums, names: readonly string[]): Checksums {
+    return Object.fromEntries(Object.entries(files).filter(([name]) => !names.includes(name)));
 }
 
 /** The names of the manifests that not all of the copies have with the same content. */

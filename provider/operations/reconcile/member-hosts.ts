@@ -5,7 +5,8 @@ import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex } from "../../model/cluster";
-import { isObject } from "../../model/raw-object";
+import type { NodeInputs } from "../../model/inputs";
+import { containsUnknown, isObject } from "../../model/raw-object";
 import type { Run } from "../../run/run";
 import type { MemberHost, Operation } from "../../stages/operation";
 import { inputsFromOutputs } from "../../state/outputs";
@@ -44,6 +45,6 @@ export async function openMemberHost(run: Run, origin: Origin, member: Member): 
         ...hostContextOf(target, inputs, facts),
         log: origin.log,
         previousFiles: stored && inputsFromOutputs(stored).files,
-        programPaths: isObject(files) ? Object.keys(files) : undefined,
+        programFiles: isObject(files) && !containsUnknown(files) ? (files as NodeInputs["files"]) : undefined,
     };
 }

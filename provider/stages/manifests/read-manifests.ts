@@ -31,7 +31,7 @@ export async function listStackFiles({ target, inputs }: HostContext, deadline: 
     const paths = await target.assets.listFiles(directory, deadline);
     return paths
         .map((path) => path.slice(directory.length + 1))
-        .filter((name) => /^[^/]+\/(?!\.pulumi-mke-)/.test(name));
+        .filter((name) => /^[^/]+\/(?!\.pulumi-mke-)[^\r]+$/.test(name));
 }
 
 export function isAdministratorsManifest(name: string): boolean {
@@ -60,7 +60,11 @@ export async function readManifests(
     for (const { path, sha256 } of found) {
         const name = manifestNameOf(path, host.inputs.dataDir);
         if (name !== undefined && sha256 !== undefined)
-            files[name] = { sha256, origin: originOf(host, path, sha256, record[name] === sha256) };
+            files[name] = {
+                sha256,
+                origin: originOf(host, path, sha256, record[name] === sha256),
+                isCurrent: desiredSha256(host.programFiles?.[path]) === sha256,
+            };
     }
     const stacks = found.filter(({ kind }) => kind === "directory").map(({ path }) => path.slice(directory.length + 1));
     return { host, directory, record, files, stacks };
@@ -69,7 +73,7 @@ export async function readManifests(
 function originOf(host: MemberHost, path: string, sha256: string, isCopy: boolean): StackFile["origin"] {
     const isWritten = currentMarker(host).files?.[path]?.startsWith(sha256) === true;
     if (isWritten || desiredSha256(host.previousFiles?.[path]) === sha256)
-        return host.programPaths?.includes(path) === false ? "dropped" : "declared";
+        return host.programFiles === undefined || path in host.programFiles ? "declared" : "dropped";
     return isCopy ? "copy" : "administrator";
 }
 

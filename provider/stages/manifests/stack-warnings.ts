@@ -27,6 +27,6 @@ export function differenceWarning(copies: readonly StackCopy[], names: readonly 
     };
     return [
         `the controllers' manifests differ, so k0s may delete objects after its next leader election: ${shortList(names.map(describe))}. ` +
-            `Give every controller the same files; see ${documentPath("runbook.md")}#manifests`,
+            `Give every controller the same files; see ${documentPath("configuration-sync.md")}#manifests`,
     ];
 }

@@ -32,6 +32,7 @@ import {
     readManifest,
     readManifests,
 } from "./read-manifests";
+import { desiredSha256 } from "../../model/options/files";
 
 export interface SurveyRequest {
     readonly target: MemberHost;
@@ -39,7 +40,7 @@ export interface SurveyRequest {
     /** Another controller could not be read. */
     readonly isIncomplete: boolean;
     readonly isJoin: boolean;
-    /** The target is erased before it joins, so its files do not count. */
+    /** The target is erased before it joins, and hands its manifests over to another controller. */
     readonly isResetFirst?: boolean;
     /** Default: all stacks. */
     readonly stacks?: readonly string[] | undefined;
@@ -52,14 +53,13 @@ export interface Survey extends Pick<SurveyRequest, "isIncomplete"> {
     readonly contentOf: (sha256: string) => Promise<Buffer>;
 }
 
-/** Connects to the other controllers, except those in `leavingMemberIds`. */
-export async function openOthers(
-    { clusterFacts, peers, peerAddress }: Operation,
-    leavingMemberIds: readonly bigint[] = [],
-): Promise<Pick<SurveyRequest, "others" | "isIncomplete">> {
-    const members = clusterFacts.members.filter(
-        ({ id, peerHosts }) => !leavingMemberIds.includes(id) && !haveCommonAddress(peerHosts, [peerAddress]),
-    );
+/** Connects to the other controllers. */
+export async function openOthers({
+    clusterFacts,
+    peers,
+    peerAddress,
+}: Operation): Promise<Pick<SurveyRequest, "others" | "isIncomplete">> {
+    const members = clusterFacts.members.filter(({ peerHosts }) => !haveCommonAddress(peerHosts, [peerAddress]));
     const hosts = await Promise.all(members.map((member) => peers.openMember(member)));
     return { others: hosts.filter((host) => host !== undefined), isIncomplete: hosts.includes(undefined) };
 }
@@ -84,12 +84,13 @@ export async function surveyStacks(
         (name) => request.stacks?.includes(stackOf(name)) !== false,
     );
     if (names.length === 0) return undefined;
-    const [found, others, lease] = await Promise.all([
+    const [found, foundOnOthers, lease] = await Promise.all([
         readManifests(target, names, deadline),
         Promise.all(request.others.map((host) => readManifests(host, names, deadline))),
         kube.lease(NODE_LEASE_NAMESPACE, LEADER_LEASE),
     ]);
     const own = request.isResetFirst === true ? { ...found, files: {}, stacks: [] } : found;
+    const others = own === found ? foundOnOthers : [...foundOnOthers, found];
     const declared: Record<string, string> = {};
     const readers = new Map<string, () => Promise<Buffer>>();
     for (const manifests of [...others, own])
@@ -105,7 +106,7 @@ export async function surveyStacks(
     const isDeclaredElsewhere = (name: string): boolean =>
         // An unreachable controller must not keep its successor from dropping a manifest.
         (isIncomplete && !isJoin) ||
-        others.some(({ host, directory }) => host.programPaths?.includes(`${directory}/${name}`));
+        others.some(({ host, directory }) => host.programFiles?.[`${directory}/${name}`] !== undefined);
     let live: readonly StackObject[] | undefined;
     const stacks: Survey["stacks"][number][] = [];
     for (const stack of new Set(names.map(stackOf))) {
@@ -118,7 +119,11 @@ export async function surveyStacks(
                 INTERNAL_STACKS.includes(stack) ||
                 listed.some((name) => isInStack(name) && isGeneratedByK0s(name) && !names.includes(name)),
             declared: Object.fromEntries(Object.entries(declared).filter(([name]) => isInStack(name))),
-            previouslyDeclared: previousNames.filter(isInStack),
+            previouslyDeclared: Object.fromEntries(
+                previousNames
+                    .filter(isInStack)
+                    .map((name) => [name, desiredSha256(target.previousFiles?.[`${own.directory}/${name}`]) ?? ""]),
+            ),
             isDeclaredElsewhere,
         };
         let plan = planStack(facts);

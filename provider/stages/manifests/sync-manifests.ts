@@ -1,4 +1,5 @@
 /** Keeps every controller's copy of a stack complete while controllers join, leave and change their `files` (safety.md 17). */
+import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { checkOrWarn } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
@@ -29,7 +30,6 @@ const UNREACHABLE_WARNING =
 interface Occasion {
     /** k0s has yet to start on the host, which then gets every stack. */
     readonly isJoin: boolean;
-    readonly leavingMemberIds?: readonly bigint[] | undefined;
 }
 
 /** The stacks in which a controller's `files` input has or had a manifest. */
@@ -46,10 +46,16 @@ export const checkManifests = onlyIf(
         CHECK_STAGE,
         ({ timeouts }) => timeouts.files,
         async (operation: HostOperation, occasion: Occasion, deadline: Deadline) => {
-            // A host that still has a cluster's keys joins only after a reset.
+            // Unlike `operation.target`, this also shows the files that a reset before the join will erase.
+            const target = operation.target.bindToMachine(machineIdentityOf(operation.hostFacts));
+            // A host that still has a cluster's CA joins only after such a reset.
             const isResetFirst =
-                occasion.isJoin && (await operation.target.exists(`${operation.inputs.dataDir}/pki/ca.key`, deadline));
-            await planOrRefuse(operation, { ...occasion, isResetFirst, stacks: listOwnStacks(operation) }, deadline);
+                occasion.isJoin && (await target.exists(`${operation.inputs.dataDir}/pki/ca.crt`, deadline));
+            await planOrRefuse(
+                { ...operation, target },
+                { ...occasion, isResetFirst, stacks: listOwnStacks(operation) },
+                deadline,
+            );
         },
     ),
 );
@@ -122,11 +128,11 @@ export const handOverManifests = stage(
 
 async function planOrRefuse(
     operation: HostOperation,
-    { leavingMemberIds, ...scope }: Occasion & Pick<SurveyRequest, "stacks" | "isResetFirst">,
+    scope: Occasion & Pick<SurveyRequest, "stacks" | "isResetFirst">,
     deadline: Deadline,
 ): Promise<Survey | undefined> {
-    const target = { ...operation, programPaths: Object.keys(operation.inputs.files) };
-    const request = { target, ...scope, ...(await openOthers(operation, leavingMemberIds)) };
+    const target = { ...operation, programFiles: operation.inputs.files };
+    const request = { target, ...scope, ...(await openOthers(operation)) };
     const survey = await surveyStacks(operation, request, deadline);
     const refused = survey?.stacks.find(({ facts, plan }) => mustRefuse(facts, plan));
     if (refused === undefined) return survey;
@@ -135,8 +141,8 @@ async function planOrRefuse(
         what: `k0s would delete ${describeObjects(refused.plan.lacking)}, which this controller's manifests in the stack ${refused.name} would lack`,
         advice:
             "Add those objects to a manifest of that stack in `files`. To keep an object without a manifest, " +
-            "run `kubectl label <kind> <name> k0s.k0sproject.io/stack-`, and remove it from the other controllers' manifests.",
-        topic: "manifests",
+            "run `kubectl label <kind> <name> k0s.k0sproject.io/stack-`.",
+        topic: "configuration-files",
     });
 }
 

@@ -181,3 +181,25 @@ END`,
         assert.deepEqual(run("down", "not-found"), []);
     });
 });
+
+describeWithBothToolsets("the scripts for manifests", () => {
+    const write = (...paths: string[]): string =>
+        paths.map((path) => `mkdir -p "$(dirname '/run/${path}')"; echo '${path}' >'/run/${path}'`).join("\n");
+
+    it("moves a staged tree into place, and removes obsolete files, empty stacks and earlier staging", () => {
+        const staged = ["d/.s-2/.record", "d/.s-2/new/a b.yaml", "d/.s-2/old/.c.yaml", "d/.s-2/old/a.yaml"];
+        const existing = ["d/m/.record", "d/m/old/a.yaml", "d/m/old/b.yaml", "d/m/gone/a.yaml", "d/.s-1/stale/a.yaml"];
+        const values = { FROM: "/run/d/.s-2", DIRECTORY: "/run/d/m", FILES: "/run/d/m/gone/a.yaml" };
+        const inspect = "cd /run/d; ls -A . m | xargs; cat m/.record m/new/* m/old/.c.yaml m/old/*";
+        const { exitCode, seen } = runInNamespace("move-tree", values, write(...staged, ...existing), inspect);
+        assert.deepEqual([exitCode, ...seen], [0, ".: m m: .record new old", ...staged, "d/m/old/b.yaml"]);
+    });
+
+    it("keeps copies in a directory that only root can read", () => {
+        const values = { FILES: "/run/d/a b\n/run/d/e/f", PRESERVE_DIR: "/run/kept" };
+        const inspect = "stat -c %a /run/kept/*; cat /run/kept/*/run/d/a* /run/kept/*/run/d/e/f /run/d/e/f";
+        const { stdout, seen } = runInNamespace("keep-copies", values, write("d/a b", "d/e/f"), inspect);
+        assert.match(stdout, /^\/run\/kept\/\S+$/);
+        assert.deepEqual(seen, ["700", "d/a b", "d/e/f", "d/e/f"]);
+    });
+});

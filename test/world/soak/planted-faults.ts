@@ -18,6 +18,8 @@ export interface Focus {
     readonly triggers?: RegExp;
     /** A trigger kills or suspends the command instead of injecting a fault, and the trial ends with a recovery. */
     readonly interrupts?: true;
+    /** Runs `--mode manifests` instead of `--mode faults`. */
+    readonly manifests?: true;
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
     readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
@@ -415,6 +417,17 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: [stub("operations/find-unfinished", "refreshIfUnfinished", "return undefined;")],
         focus: { protection: "strict", testsRecovery: true },
         seed: 25,
+    },
+    {
+        title: "a controller gets its own manifests without the rest of their stack",
+        patches: [
+            stub(
+                "decide/manifests/plan-stack",
+                "planStack",
+                "return { files: facts.declared, deleted: [], lacking: [] };",
+            ),
+        ],
+        focus: { manifests: true },
     },
     {
         title: "the node of a killed join stays after the program has dropped it",

@@ -2,6 +2,7 @@
 import { type Mode, runConcurrently } from "./driver";
 import { daysMode } from "./modes/days";
 import { faultsMode } from "./modes/faults";
+import { manifestsMode } from "./modes/manifests";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
 import { type Focus, PLANTED_FAULTS, type PlantedFault } from "./planted-faults";
@@ -16,7 +17,8 @@ interface PlantedOptions {
     readonly only: string | undefined;
 }
 
-function modeFor({ protection, edits, days }: Focus): Mode {
+function modeFor({ protection, edits, days, manifests }: Focus): Mode {
+    if (manifests === true) return manifestsMode;
     if (days !== undefined) return (options) => daysMode({ ...options, only: days });
     if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
     return edits === undefined ? faultsMode : plantedMistakesMode;

@@ -1,5 +1,5 @@
 /**
- * Applies the directories of the leader's `<dataDir>/manifests` as k0s does (docs/development/observed.md, "Manifests").
+ * Applies the directories of the leader's `<dataDir>/manifests` as k0s does (docs/development/observed.md 15).
  * k0s waits for a second without changes. The simulation applies a stack before every host script too, so that it
  * sees each state in which a killed run could leave the directory.
  */

@@ -4,6 +4,7 @@ import { bootstrapMode } from "./bootstrap";
 import { daysMode } from "./days";
 import { editsMode } from "./edits";
 import { faultsMode } from "./faults";
+import { manifestsMode } from "./manifests";
 import { incidentsMode, mistakesMode } from "./mistakes";
 import { operatorMode } from "./operator";
 import { pairsMode } from "./pairs";
@@ -33,6 +34,7 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["operator", operatorMode],
     ["rollouts", rolloutsMode],
     ["settings", settingsMode],
+    ["manifests", manifestsMode],
     ["upgrades", upgradesMode],
     ["slips", mistakesMode],
     ["incidents", incidentsMode],

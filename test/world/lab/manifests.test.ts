@@ -1,0 +1,148 @@
+/** Confirms how k0s applies and prunes stacks (docs/development/observed.md 15), and that no copy of a stack is partial. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { it } from "mocha";
+import { isGeneratedByK0s } from "../../../provider/model/machine/manifest-files";
+import { eventually } from "./checks";
+import { jsonPath, kubectl } from "./inspect";
+import { describeOnOwnLab } from "./lab";
+import { c1, c2, type Machine, runOn } from "./machines";
+
+const ROOT = "/var/lib/k0s/manifests";
+const LABEL = "k0s.k0sproject.io/stack";
+/** Longer than k0s takes to apply and prune a stack. */
+const APPLY_MS = 8000;
+
+function manifestOf(name: string, kind = "ConfigMap", metadata: object = {}): string {
+    const apiVersion = kind === "EndpointSlice" ? "discovery.k8s.io/v1" : "v1";
+    const fields = kind === "EndpointSlice" && { addressType: "IPv4" };
+    return JSON.stringify({ apiVersion, kind, metadata: { name, namespace: "default", ...metadata }, ...fields });
+}
+
+async function write(machine: Machine, file: string, content: string): Promise<void> {
+    await runOn(machine, `mkdir -p $(dirname ${ROOT}/${file}) && echo '${content}' >${ROOT}/${file}`);
+}
+
+async function create(stack: string, name: string, kind?: string, metadata: object = {}): Promise<void> {
+    await kubectl(
+        c1,
+        `create -f - <<'EOF'\n${manifestOf(name, kind, { labels: { [LABEL]: stack }, ...metadata })}\nEOF`,
+    );
+}
+
+async function assertStack(stack: string, expected: string): Promise<void> {
+    const query = `configmaps,endpoints,endpointslices -n default -l ${LABEL}=${stack}`;
+    await eventually(60, async () =>
+        assert.equal((await jsonPath(c1, query, "{.items[*].metadata.name}")).trim(), expected),
+    );
+}
+
+async function filesOn(machine: Machine, directory = ""): Promise<string[]> {
+    return (await runOn(machine, `cd ${ROOT}/${directory} && find . -type f | cut -c3- | sort`))
+        .split("\n")
+        .filter(Boolean);
+}
+
+async function leads({ name }: Machine): Promise<boolean> {
+    const holderOf = (lease: string) => jsonPath(c1, `lease -n kube-node-lease ${lease}`, "{.spec.holderIdentity}");
+    return (await holderOf("k0s-endpoint-reconciler")) === (await holderOf(`k0s-ctrl-${name}`));
+}
+
+describeOnOwnLab("manifests on a real cluster", { controllers: [c1, c2] }, (lab) => {
+    const declaring = (...names: string[]) => ({
+        controllers: [c2],
+        controllerInputs: {
+            files: Object.fromEntries(
+                names.map((name) => [`${ROOT}/orphans/${name}.yaml`, { content: manifestOf(name) }]),
+            ),
+        },
+    });
+
+    it("knows every file that k0s has generated", async () => {
+        const names = await filesOn(c1);
+        console.log(`lab: generated manifests: ${names.join(" ")}`);
+        assert.deepEqual(
+            names.filter((name) => !isGeneratedByK0s(name)),
+            [],
+        );
+    });
+
+    it("applies only the *.yaml files directly in a stack", async () => {
+        const files = { "a.yaml": "a", ".b.yaml": "b", "c.yml": "c", "d.json": "d", "sub/e.yaml": "e" };
+        for (const [file, name] of Object.entries(files)) await write(c1, `names/${file}`, manifestOf(name));
+        await sleep(APPLY_MS);
+        await assertStack("names", "a b");
+    });
+
+    it("prunes what no file has, except Endpoints and owned objects, and not while a file is invalid", async () => {
+        const uid = (await jsonPath(c1, "configmap -n default a", "{.metadata.uid}")).trim();
+        await create("platform", "stray");
+        await create("platform", "owned", undefined, {
+            ownerReferences: [{ apiVersion: "v1", kind: "ConfigMap", name: "a", uid }],
+        });
+        await create("platform", "endpoints", "Endpoints");
+        await create("platform", "slice", "EndpointSlice");
+        await write(c1, "platform/invalid.yaml", "a: [");
+        await write(c1, "platform/shop.yaml", manifestOf("shop"));
+        await sleep(APPLY_MS);
+        await assertStack("platform", "owned stray endpoints slice");
+        await runOn(c1, `rm ${ROOT}/platform/invalid.yaml`);
+        await assertStack("platform", "owned shop endpoints slice");
+    });
+
+    it("deletes the stack of an empty or a removed directory", async () => {
+        await create("empty", "in-empty");
+        await runOn(c1, `mkdir ${ROOT}/empty`);
+        await assertStack("empty", "");
+        await write(c1, "removed/a.yaml", manifestOf("in-removed"));
+        await assertStack("removed", "in-removed");
+        await runOn(c1, `rm -r ${ROOT}/removed`);
+        await assertStack("removed", "");
+    });
+
+    it("refuses a joiner whose manifest would prune, counting only what k0s prunes", async () => {
+        await create("orphans", "old");
+        await create("orphans", "old-endpoints", "Endpoints");
+        assert.match(await lab().failingUp(declaring("new")), /k0s would delete ConfigMap default\/old, which/);
+    });
+
+    it("copies the administrator's stacks to a joiner, and applies only the leader's", async () => {
+        await lab().up(declaring("new", "old"));
+        assert.deepEqual(await filesOn(c2, "platform"), ["shop.yaml"]);
+        assert.deepEqual(await filesOn(c2, "names"), [".b.yaml", "a.yaml"]);
+        assert.ok(await leads(c1));
+        await sleep(APPLY_MS);
+        await assertStack("orphans", "old old-endpoints");
+    });
+
+    it("prunes nothing of a stack that the new leader lacks", async () => {
+        await write(c1, "late/a.yaml", manifestOf("late"));
+        await assertStack("late", "late");
+        await eventually(180, async () => {
+            if (await leads(c2).catch(() => false)) return;
+            await runOn(c1, "systemctl restart k0scontroller");
+            await eventually(60, async () => assert.ok(await leads(c2)));
+        });
+        await assertStack("orphans", "new old old-endpoints");
+        await sleep(APPLY_MS);
+        await assertStack("late", "late");
+        await assertStack("platform", "owned shop endpoints slice");
+    });
+
+    it("completes a stack on the running leader, and deletes the objects of a dropped manifest", async () => {
+        const { controllers, controllerInputs } = declaring("old");
+        const files = { ...controllerInputs.files, [`${ROOT}/late/b.yaml`]: { content: manifestOf("later") } };
+        const output = await lab().outputDuring(() => lab().up({ controllers, controllerInputs: { files } }));
+        assert.match(output, /k0s DELETES the objects of orphans\/new.yaml/);
+        await assertStack("orphans", "old old-endpoints");
+        await assertStack("late", "late later");
+        assert.deepEqual(await filesOn(c1, "late"), ["a.yaml", "b.yaml"]);
+    });
+
+    it("hands a departing controller's stack over, and preserves its undeclared manifests", async () => {
+        await lab().up({ controllers: [] });
+        assert.deepEqual(await filesOn(c1, "orphans"), ["old.yaml"]);
+        const preserved = await runOn(c2, `cd /var/lib/pulumi-mke/preserved/*${ROOT} && ls */*`);
+        assert.deepEqual(preserved.trim().split(/\s+/), ["late/a.yaml", "names/a.yaml", "platform/shop.yaml"]);
+    });
+});
