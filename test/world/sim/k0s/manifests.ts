@@ -8,7 +8,7 @@ import { streamDecode, streamEncode } from "dns-packet";
 import { isDeepStrictEqual } from "node:util";
 import { defineResource } from "../apps/custom-resources";
 import type { ConnectionHandler } from "../model/host";
-import { type Resource, RESOURCES } from "../model/store";
+import { type ObjectStore, type Resource, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
 import { discardInput } from "./daemon";
@@ -80,32 +80,19 @@ export class Manifests {
     }
 
     private tick(): void {
-        const { daemons, leader, etcd, world } = this.cluster;
+        const { daemons, leader, etcd, store, world } = this.cluster;
         world.clock.after(RENEWAL_INTERVAL, () => this.tick());
         if (!etcd.isAvailable) return;
-        this.renew(NODE_LEASES, "k0s-endpoint-reconciler", leader.holder, 60);
+        renewLease(store, NODE_LEASES, "k0s-endpoint-reconciler", leader.holder, 60);
         for (const name of ["kube-controller-manager", "kube-scheduler"])
-            this.renew(
+            renewLease(
+                store,
                 SYSTEM,
                 name,
                 [...daemons].find((daemon) => runsProcess(daemon, name)),
                 15,
             );
         world.clock.after(APPLY_DELAY, () => this.apply());
-    }
-
-    private renew(
-        namespace: string,
-        name: string,
-        holder: ControllerDaemon | undefined,
-        leaseDurationSeconds: number,
-    ): void {
-        if (holder === undefined) return;
-        const spec = { holderIdentity: holder.invocationId, leaseDurationSeconds, renewTime: new Date().toISOString() };
-        const { store } = this.cluster;
-        if (store.get(RESOURCES.leases, name, namespace) === undefined)
-            store.create(RESOURCES.leases, { metadata: { name, namespace }, spec });
-        else store.update(RESOURCES.leases, name, (lease) => (lease.spec = spec), namespace);
     }
 
     private apply(): void {
@@ -171,6 +158,20 @@ export class Manifests {
         this.helm.applyStack(this.spec.extensions?.helm?.charts ?? []);
         this.helm.reconcile();
     }
+}
+
+export function renewLease(
+    store: ObjectStore,
+    namespace: string,
+    name: string,
+    holder: ControllerDaemon | undefined,
+    leaseDurationSeconds: number,
+): void {
+    if (holder === undefined) return;
+    const spec = { holderIdentity: holder.invocationId, leaseDurationSeconds, renewTime: new Date().toISOString() };
+    if (store.get(RESOURCES.leases, name, namespace) === undefined)
+        store.create(RESOURCES.leases, { metadata: { name, namespace }, spec });
+    else store.update(RESOURCES.leases, name, (lease) => (lease.spec = spec), namespace);
 }
 
 const answerQuery: ConnectionHandler = (stream) => {

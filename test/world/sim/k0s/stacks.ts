@@ -9,11 +9,13 @@ import { apiVersionOf, type KubeObject, type Resource, RESOURCES } from "../mode
 import type { SimWorld } from "../model/world";
 import type { SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
+import { NODE_LEASES } from "./kubelet";
+import { renewLease } from "./manifests";
 
 export const STACK_LABEL = "k0s.k0sproject.io/stack";
 const CHECKSUM = "k0s.k0sproject.io/stack-checksum";
 const IGNORED_STACKS = ["api-config", "autopilot", "bootstraprbac", "etcd-member", "helm", "windows"];
-const POLL_SECONDS = 1;
+const POLL_SECONDS = 4;
 
 export class Stacks {
     /** The objects that k0s has deleted, as `<kind>/<name>`. */
@@ -56,6 +58,7 @@ export class Stacks {
     private apply(): void {
         const holder = this.cluster?.leader.holder;
         if (holder === undefined || this.cluster?.etcd.isAvailable !== true) return;
+        renewLease(this.cluster.store, NODE_LEASES, "k0s-endpoint-reconciler", holder, 60);
         const stacks = stacksOf(holder);
         // A new leader knows only the directories that it has.
         const previous = holder === this.leader ? this.applied : new Map<string, string>();
