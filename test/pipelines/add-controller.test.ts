@@ -32,7 +32,7 @@ const steps = ({ calls }: OperationFixture): string[] =>
         .map((call) => call.replace(/ (--|\{).*$/, ""));
 
 const CHECKS = ["pre-flight", "comparing versions", "checking the cluster", "checking reachability"];
-const MATERIAL = ["copying configuration files", "copying registry settings"];
+const MATERIAL = ["copying manifests", "copying configuration files", "copying registry settings"];
 const SETTLING = [
     "verifying the etcd cluster",
     "waiting for the API server",

@@ -46,6 +46,7 @@ describe("removing a controller", () => {
             "checking for losses",
             "pre-operation backup",
             "recording the operation",
+            "handing over manifests",
             "noting the workloads",
             "cordoning",
             "draining",

@@ -53,13 +53,13 @@ export async function installManifests(
     await keepCopies(host, [...writes, ...removals].filter(isLost).map(pathOf), deadline);
     // k0s would apply any directory in `manifests`, so the files wait beside it.
     const staging = `${host.inputs.dataDir}/${TEMPORARY_PREFIX}manifests-${randomBytes(6).toString("hex")}`;
-    const stage = async (name: string, content: Buffer, sha256 = sha256Hex(content)): Promise<void> => {
+    const upload = async (name: string, content: Buffer, sha256 = sha256Hex(content)): Promise<void> => {
         const file = { path: `${staging}/${name}`, mode: 0o600, user: "0", group: "0", isNew: true };
         if (!isShellSafePath(file.path)) return host.target.writeFile(file.path, content, file.mode, deadline);
         await host.target.putFile(file, Readable.from([content]), { size: content.length, sha256 }, deadline);
     };
-    for (const name of writes) await stage(name, await contentOf(files[name] ?? ""), files[name]);
-    await stage(COPY_RECORD_NAME, Buffer.from(JSON.stringify(record)));
+    for (const name of writes) await upload(name, await contentOf(files[name] ?? ""), files[name]);
+    await upload(COPY_RECORD_NAME, Buffer.from(JSON.stringify(record)));
     await host.target.assets.moveTree(staging, directory, removals.map(pathOf), deadline);
     return writes.length + removals.length;
 }

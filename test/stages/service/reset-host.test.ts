@@ -13,7 +13,7 @@ import {
 import { stageOutcome, logNotesOf, warningOf } from "../../world/support/stage-outcome";
 
 const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
-const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
+const READ_SCOPE = ["c3 material listFiles /var/lib/k0s/manifests", "c3 readFile /etc/k0s/k0s.yaml"];
 const world = (options: OperationFixtureOptions = {}): OperationFixture =>
     buildOperation({ hostFacts: controllerHost("c3"), ...options });
 
@@ -65,7 +65,10 @@ describe("resetting a host", () => {
                 assert.match(error.message, /cannot unmount \/data\/k0s\/kubelet\/pods\/x\n.* run again/);
                 return true;
             });
-            assert.deepEqual(calls, [READ_CONFIG, `c3 ${hostCleanup === "reset" ? "reset" : "cleanUp"} /var/lib/k0s`]);
+            assert.deepEqual(calls, [
+                ...READ_SCOPE,
+                `c3 ${hostCleanup === "reset" ? "reset" : "cleanUp"} /var/lib/k0s`,
+            ]);
         });
     }
 
@@ -100,13 +103,13 @@ describe("cleaning the folders", () => {
     it("deletes the binary only if pulumi-mke installed it, and the marker last", async () => {
         const theirs = world();
         assert.equal(await stageOutcome(theirs, cleanFolders), "clean");
-        assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", REMOVE_STAGED, "c3 removeMarker"]);
+        assert.deepEqual(theirs.calls, [...READ_SCOPE, "c3 cleanUp /var/lib/k0s", REMOVE_STAGED, "c3 removeMarker"]);
 
         const ours = world();
         ours.operation.progress.installedBinary = true;
         await cleanFolders(ours.operation);
         assert.deepEqual(ours.calls, [
-            READ_CONFIG,
+            ...READ_SCOPE,
             "c3 cleanUp /var/lib/k0s /usr/local/bin/k0s",
             REMOVE_STAGED,
             "c3 removeMarker",
@@ -124,7 +127,7 @@ describe("cleaning the folders", () => {
         given.operation.progress.marker.put = createdItems;
         assert.equal(await stageOutcome(given, cleanFolders), "clean");
         assert.deepEqual(given.calls, [
-            READ_CONFIG,
+            ...READ_SCOPE,
             "c3 cleanUp /var/lib/k0s",
             REMOVE_STAGED,
             "c3 material remove /etc/k0s/a.yaml /etc/x/y /etc/x /etc/k0s/containerd.d /etc/k0s",
@@ -147,6 +150,6 @@ describe("cleaning the folders", () => {
     it("keeps the marker on a failure, so that a retry can clean the host", async () => {
         const { operation, calls } = world({ target: { cleanUp: () => Promise.reject(new Error("busy")) } });
         await assert.rejects(cleanFolders(operation), /busy/);
-        assert.deepEqual(calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s"]);
+        assert.deepEqual(calls, [...READ_SCOPE, "c3 cleanUp /var/lib/k0s"]);
     });
 });
