@@ -179,7 +179,12 @@ describeScenes("manifests", __filename, [
         for (const program of [files(["x"], ["y"]), files(["y"], ["x"])]) {
             for (let step = 1, isKilled = true; isKilled; step += 2) {
                 isKilled = false;
-                const stop = scene.on(atNth(step, isHostChange, () => ((isKilled = true), scene.kill())));
+                const stop = scene.on(
+                    atNth(step, isHostChange, () => {
+                        isKilled = true;
+                        scene.kill();
+                    }),
+                );
                 await scene.tryUp(program);
                 stop();
                 await scene.wait(70);
