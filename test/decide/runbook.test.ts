@@ -56,7 +56,7 @@ describe("the runbook", () => {
 });
 
 function changesSomething(command: string): boolean {
-    return /\b(systemctl (re)?start|systemctl disable|etcd leave|reset|restore|delete|patch|annotate|sed -i|member\/remove|rm |mv |useradd|pulumi up$)/.test(
+    return /\b(systemctl (re)?start|systemctl disable|etcd leave|reset|restore|delete|patch|annotate|label node|sed -i|member\/remove|rm |mv |useradd|pulumi up$)/.test(
         command,
     );
 }

@@ -1,5 +1,6 @@
 /** Words the settings that a new node lacks, with the inputs that declare them and the way to give them up. */
 import { posix } from "node:path";
+import type { NodeObject } from "../../model/cluster";
 import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 import { INPUT_BY_KIND, type LackingSetting, type LocalSetting } from "../../model/machine/local-settings";
 import { redactToSingleLine } from "../../model/options/secrets";
@@ -26,15 +27,16 @@ export function keepAdvice(settings: readonly LocalSetting[], where: string): st
     return `To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}: \`${inputs}\``;
 }
 
-/** How to give up a needed setting. `present` has the new node's settings. */
+/** How to give up a needed setting. `old.nodes` are the Nodes that leave, and `present` has the new node's settings. */
 export function giveUpAdvice(
     setting: LocalSetting,
-    old: { nodeName: string; host: string },
+    old: { readonly nodes: readonly NodeObject[]; readonly host: string },
     present: readonly LocalSetting[],
 ): string {
-    const { kind, name } = setting;
+    const { kind, name, value } = setting;
     const kubeletDir = present.find((other) => other.kind === "kubelet directory")?.name ?? DEFAULT_KUBELET_DIR;
-    if (kind === "label") return `run \`kubectl label node ${old.nodeName} ${name}-\``;
+    const labelled = old.nodes.filter(({ labels }) => labels[name] === value).map((node) => node.name);
+    if (kind === "label") return `run \`kubectl label node ${labelled.join(" ")} ${name}-\``;
     if (kind === "kubelet directory") return `declare \`kubeletRootDir: ${quote(kubeletDir)}\``;
     if (kind === "containerd drop-in") return `delete ${name} on ${old.host}`;
     return `declare \`installFlags: [${quote(`${isCloudProviderSetting(setting) ? CLOUD_PROVIDER_FLAG : name}=false`)}]\``;
@@ -47,14 +49,14 @@ function formatInputs(settings: readonly LocalSetting[]): string {
         items.length > 0 && `{ ${items.map((item) => `${quote(item.name)}: ${valueOf(item)}`).join(", ")} }`;
     const kubeletArgs = of("kubelet argument").map(formatFlag);
     const kubeletFlags = kubeletArgs.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}=${kubeletArgs.join(" ")}`];
-    const [dataDir, kubeletDir] = [of("data directory")[0]?.name, of("kubelet directory")[0]?.name];
+    const [dataDir, kubeletDir] = [of("data directory")[0]?.name, of("kubelet directory")[0]];
     const files = settings.filter(({ kind }) => INPUT_BY_KIND[kind] === "files");
     const fields = {
         labels: map(of("label"), ({ value }) => quote(value)),
         taints: list(of("taint").map(({ name, value }) => (value === "" ? name : name.replace(":", `=${value}:`)))),
         installFlags: list([...of("flag").map(formatFlag), ...kubeletFlags]),
         dataDir: dataDir !== undefined && quote(dataDir),
-        kubeletRootDir: kubeletDir !== undefined && kubeletDir !== `${dataDir ?? ""}/kubelet` && quote(kubeletDir),
+        kubeletRootDir: kubeletDir !== undefined && !(dataDir && kubeletDir.followsDataDir) && quote(kubeletDir.name),
         environment: map(of("variable"), ({ name }) => `config.requireSecret(${quote(name)})`),
         files: map(files, ({ name }) => `{ source: ${quote(posix.basename(name))} }`),
     };

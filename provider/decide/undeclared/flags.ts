@@ -37,16 +37,19 @@ export function settingsOfFlags(args: readonly string[]): LocalSetting[] {
     );
     const dataDir = directory("data directory", allFlagValues(flags, DIRECTORY_FLAGS.data).at(-1) ?? DATA_DIR);
     const kubeletArgs = kubeletArgsOf(args);
-    const kubeletDir =
+    const derivedDir = `${dataDir.name}/kubelet`;
+    const kubeletDir = directory(
+        "kubelet directory",
         allFlagValues(kubeletArgs, "--root-dir").at(-1) ??
-        allFlagValues(flags, DIRECTORY_FLAGS.kubelet).at(-1) ??
-        `${dataDir.name}/kubelet`;
+            allFlagValues(flags, DIRECTORY_FLAGS.kubelet).at(-1) ??
+            derivedDir,
+    );
     return [
         ...listByName("flag", flags, UNLISTED_FLAGS),
         ...listByName("kubelet argument", kubeletArgs, UNLISTED_KUBELET_ARGS),
         ...variables,
         dataDir,
-        directory("kubelet directory", kubeletDir),
+        { ...kubeletDir, followsDataDir: kubeletDir.name === derivedDir },
     ];
 }
 

@@ -66,7 +66,9 @@ export function findUndeclared(setup: NodeSetup, inputs: DeclaringInputs): Local
 export function findLacking(settings: readonly LackingSetting[], supply: Supply): LackingSetting[] {
     const declaredKeys = new Set(supply.declared.map(keyOf));
     const isDeclared = (setting: LocalSetting): boolean =>
-        declaredKeys.has(keyOf(setting)) || (setting.path !== undefined && declaredKeys.has(setting.path));
+        declaredKeys.has(keyOf(setting)) ||
+        (setting.path !== undefined && declaredKeys.has(setting.path)) ||
+        (setting.followsDataDir === true && declaredKeys.has("data directory"));
     const values = new Set([...supply.declared, ...supply.present].map(keyWithValue));
     return settings
         .filter((setting) => supply.lacksKubelet !== true || !concernsKubelet(setting))
@@ -95,15 +97,13 @@ export function listSettings({ role, node, host, fileSettings }: NodeSetup): Loc
 
 export function declaredBy(inputs: DeclaringInputs): LocalSetting[] {
     const { labels, taints, startupTaints = [], installFlags, dataDir, kubeletRootDir, environment, files } = inputs;
-    // The default `dataDir` counts as unset.
-    const hasDataDir = dataDir !== DATA_DIR;
     return [
         ...Object.entries(labels).map(([name, value]): LocalSetting => ({ kind: "label", name, value })),
         ...named("taint", [...taints, ...startupTaints].map(parseTaint).map(taintId)),
         ...settingsOfDeclaredFlags(installFlags),
-        ...named("data directory", hasDataDir ? [dataDir] : []),
-        // The kubelet's directory follows `dataDir`.
-        ...named("kubelet directory", hasDataDir || kubeletRootDir ? [kubeletRootDir ?? `${dataDir}/kubelet`] : []),
+        // The default `dataDir` counts as unset.
+        ...named("data directory", dataDir === DATA_DIR ? [] : [dataDir]),
+        ...named("kubelet directory", kubeletRootDir === undefined ? [] : [kubeletRootDir]),
         ...named("variable", Object.keys(environment)),
         ...namedFiles(Object.keys(files)),
     ];

@@ -24,6 +24,8 @@ export interface LocalSetting {
     readonly value: string;
     /** The file on the host that holds the setting, if `files` could declare that file. */
     readonly path?: string;
+    /** The kubelet's directory has its default place in the data directory, so `dataDir` decides it too. */
+    readonly followsDataDir?: boolean;
     /** What a containerd drop-in enables. */
     readonly features?: RuntimeFeatures;
 }

@@ -1,11 +1,9 @@
 /** What the checks for a pinned address and for a virtual IP share. */
-import { bestEffort } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, RefusedError } from "../../basics/errors";
 import { remainingMemberIds } from "../../decide/api-access/external-address";
-import { findMemberByAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
-import type { HostOperation, Operation } from "../operation";
+import type { HostContext, HostOperation, Operation } from "../operation";
 import { stage, stageValue } from "../stage";
 
 const STAGE = "checking the routes to the API";
@@ -60,11 +58,9 @@ export const requireRoute = stage(
 export async function openStayingControllers(
     { clusterFacts, departures, inputs, peers }: Operation,
     leaving: Member,
-): Promise<HostOperation[] | undefined> {
+): Promise<HostContext[] | undefined> {
     const ids = remainingMemberIds(clusterFacts, leaving.id, inputs.owner, departures());
-    const opened = await Promise.all(peers.listControllers().map((peer) => bestEffort(peer.open())));
-    const staying = ids.map((id) =>
-        opened.find((peer) => peer && findMemberByAddress(clusterFacts.members, peer.peerAddress)?.id === id),
-    );
-    return staying.length > 0 && staying.every((peer) => peer !== undefined) ? staying : undefined;
+    const members = clusterFacts.members.filter(({ id }) => ids.includes(id));
+    const staying = await Promise.all(members.map((member) => peers.openMember(member)));
+    return staying.length > 0 && staying.every((host) => host !== undefined) ? staying : undefined;
 }

@@ -13,9 +13,10 @@ import {
 } from "../../decide/api-access/pinned-address";
 import { findHeldElectionLeases, controllerLeaseName } from "../../decide/dead-nodes/controller-lease";
 import { LEADER_LEASE } from "../../decide/settings/cluster-checks";
+import { matchesTerms } from "../../decide/workloads/volumes";
 import type { Member } from "../../model/cluster";
 import { usesDynamicConfig } from "../../model/machine/flags";
-import type { HostOperation, Operation } from "../operation";
+import type { HostContext, HostOperation, Operation } from "../operation";
 import { commandDeadline } from "../timing";
 import { type LostRoute, openStayingControllers, requireRoute, type RouteCheck } from "./api-routes";
 
@@ -64,7 +65,10 @@ export async function checkPinnedAddress(
     if (!mayStayForRoute(inputs, member, handover)) return warnOfPinnedAddress(operation);
     let lateCorrection: string | undefined;
     const hasWarned = await requireRoute(operation, async (): Promise<LostRoute | undefined> => {
-        const users = daemonSetsWithAddress([inputs.host, peerAddress], await cluster.kube.system.daemonSets());
+        const live = (await cluster.kube.system.daemonSets()).filter(({ nodeSelectorTerms }) =>
+            clusterFacts.nodes.some((node) => matchesTerms(node, nodeSelectorTerms)),
+        );
+        const users = daemonSetsWithAddress([inputs.host, peerAddress], live);
         if (users.length === 0) return undefined;
         const what = `the address of ${inputs.host} is the only API endpoint of ${shortList(users)}`;
         const staying = host && (await openStayingControllers(operation, member));
@@ -80,7 +84,7 @@ export async function checkPinnedAddress(
 }
 
 /** True if the leaving controller's k0s.yaml has its address in a setting that all the others have corrected. */
-async function isCorrectedOn(staying: readonly HostOperation[], leaving: HostOperation): Promise<boolean> {
+async function isCorrectedOn(staying: readonly HostContext[], leaving: HostOperation): Promise<boolean> {
     if (usesDynamicConfig(leaving.cluster.helperControllerFacts.args ?? [])) return false;
     const [own, ...others] = await Promise.all(
         [leaving, ...staying].map(({ target }) => readStartupConfig(target, commandDeadline())),

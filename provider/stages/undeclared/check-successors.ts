@@ -17,6 +17,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation, Operation, PeerNode } from "../operation";
 import { stage } from "../stage";
 import { commandDeadline } from "../timing";
+import { remainingOf } from "../workloads/leaving-nodes";
 import { erasurePolicyOf } from "../workloads/overrides";
 import { type ReadableHost, readFileSettings } from "./file-settings";
 import { readJoinPredictor, readUndeclared, readUsage } from "./survey";
@@ -219,11 +220,13 @@ function awaitProviderId({ cluster: { kube } }: Operation, name: string, deadlin
 }
 
 function lackingSettingsError(
-    { inputs, nodeName, progress, wasAlreadyChanged }: Operation,
+    operation: Operation,
     { subject, lacking, present, advice }: Verdict,
     needed: readonly LackingSetting[],
 ): RefusedError {
-    const old = { nodeName, host: inputs.host };
+    const { clusterFacts, inputs, progress, wasAlreadyChanged } = operation;
+    const remaining = remainingOf(operation, clusterFacts.nodes);
+    const old = { nodes: clusterFacts.nodes.filter((node) => !remaining.includes(node)), host: inputs.host };
     const waysOut = needed.map((setting) => giveUpAdvice(setting, old, present));
     return new RefusedError({
         stage: STAGE,

@@ -61,6 +61,12 @@ describe("the undeclared settings of a node", () => {
             "",
             { dataDir: "/data" },
         ],
+        [
+            "include the kubelet's directory outside a declared `dataDir`",
+            setupOf(["--data-dir=/data", "--kubelet-root-dir=/kubelet"]),
+            "kubelet directory /kubelet",
+            { dataDir: "/data" },
+        ],
         ["omit a zone, which a cloud controller sets", setupOf([], { labels: { [ZONE]: "a" } }), ""],
         [
             "include a zone that --labels sets",

@@ -152,6 +152,20 @@ const pinnedAddress: SceneCase[] = [
         },
     },
     {
+        title: "leaves if the DaemonSet that uses its address selects no Node",
+        start: START,
+        async play(scene) {
+            const containers = [{ name: "agent", env: [{ name: "KUBERNETES_SERVICE_HOST", value: C1 }] }];
+            const spec = { template: { spec: { nodeSelector: { disabled: "true" }, containers } } };
+            scene.sim.cluster.store.create(RESOURCES.daemonSets, {
+                metadata: { name: "old", namespace: "kube-system" },
+                spec,
+            });
+            await scene.up({ cp: "c1=c4 c2 c3" });
+            assert.deepEqual(scene.erased, ["c1"]);
+        },
+    },
+    {
         title: "is destroyed although a DaemonSet uses its address",
         start: { ...START, plain: false, all: { defaults: "v1" }, plane: { onDestroy: "reset" } },
         async play(scene) {
@@ -211,6 +225,15 @@ const virtualIp: SceneCase[] = [
                 plane: { files: { [KEEPALIVED_PATH]: { content: KEEPALIVED } } },
             });
             assert.deepEqual(scene.served, ["c4"]);
+        },
+    },
+    {
+        title: "stays under --target too, if no other controller has keepalived",
+        start: WITH_VIRTUAL_IP,
+        async play(scene) {
+            runKeepalived(scene, "c1");
+            assert.match(await scene.tryUp({ cp: "c1=c4 c2 c3" }, { targets: ["c1"] }), UNCLAIMED);
+            assert.deepEqual(scene.erased, []);
         },
     },
     {

@@ -144,7 +144,8 @@ async function refuse(scene: Scene, need: Need, hosts: string): Promise<string> 
 /** Follows the advice of an error on giving a setting up. Returns the inputs that it names. */
 function giveUp(scene: Scene, errors: string): SharedInputs {
     const advice = [...errors.matchAll(/To give up what is needed instead, (.*)/g)].map(([, text]) => text).join("\n");
-    for (const [, name = "", key = ""] of advice.matchAll(/`kubectl label node (\S+) (\S+)-`/g))
+    const [, names, key = ""] = /`kubectl label node ([^`]+) (\S+)-`/.exec(advice) ?? [];
+    for (const name of names?.split(" ") ?? [])
         editNode(scene, name, ({ metadata }) => Reflect.deleteProperty(metadata.labels ?? {}, key));
     for (const [, path = "", address] of advice.matchAll(/delete (\S+) on ([\d.]+\d)/g))
         scene.sim.hosts.find((host) => host.address === address)?.files.remove(path);
