@@ -3,6 +3,7 @@ import { checkOrWarn } from "../basics/best-effort";
 import { describeSettings, keepAdvice } from "../decide/undeclared/describe";
 import { withNeeds } from "../decide/undeclared/needs";
 import { findLacking } from "../decide/undeclared/undeclared";
+import { isServing } from "../decide/dead-nodes/dead-nodes";
 import { recordedControllers } from "../decide/identity/recorded-nodes";
 import type { DeclaredNode } from "../model/program/manifest";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
@@ -88,6 +89,8 @@ async function readComparison(
         readUsage(operation),
     ]);
     const usage = currentUsage && { ...currentUsage, remaining: undefined };
+    const mayBeRefused =
+        operation.inputs.drain.protection === "strict" && isServing(round.facts.state, round.facts.cluster);
     const lackingFor = (settings: readonly LocalSetting[], raw: RawObject): readonly LocalSetting[] => {
         const supply = predictJoin(resolvePreviewInputs(nodeKindOf(raw["role"]), raw, { ...operation.inputs }));
         return findLacking(settings, supply).filter(({ kind }) => !containsUnknown(raw[INPUT_BY_KIND[kind]]));
@@ -97,7 +100,7 @@ async function readComparison(
         if (lacking.length === 0) return [];
         const isNeeded = lacking.some(({ neededBy }) => neededBy !== undefined);
         const outcome =
-            isNeeded && operation.inputs.drain.protection === "strict"
+            isNeeded && mayBeRefused
                 ? " If that is still needed once the new node has joined, the old node's removal is refused."
                 : "";
         return [

@@ -5,8 +5,12 @@ import { parseJsonObject } from "../../model/raw-object";
 import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { isControlPlaneTaint, taintId } from "../host/taints";
 
-/** The kubelet and k0s set these labels whatever an administrator does. */
-const KUBELET_LABELS = [/^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/, /^node\.kubernetes\.io\/windows-build$/];
+/** The kubelet, k0s and MKE set these labels whatever an administrator does. */
+const GENERATED_LABELS = [
+    /^mke\/version$/,
+    /^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/,
+    /^node\.kubernetes\.io\/windows-build$/,
+];
 const CONTROLLER_LABELS = [/^node\.k0sproject\.io\/role$/, /^node-role\.kubernetes\.io\/(control-plane|master)$/];
 
 /** Software usually sets these labels, but an administrator may do so too, as with the zones of bare metal. */
@@ -41,7 +45,7 @@ export function listOwnLabels(node: NodeObject, flagLabels: readonly string[], i
     const drivers = Object.keys(parseJsonObject(annotations[CSI_DRIVERS_ANNOTATION]));
     const featureLabels = annotations[FEATURE_LABELS_ANNOTATION]?.split(",") ?? [];
     const isGenerated = (key: string): boolean =>
-        matchesAny(key, isController ? [...KUBELET_LABELS, ...CONTROLLER_LABELS] : KUBELET_LABELS) ||
+        matchesAny(key, isController ? [...GENERATED_LABELS, ...CONTROLLER_LABELS] : GENERATED_LABELS) ||
         key === `node-role.kubernetes.io/${labels["node.k0sproject.io/role"] ?? ""}` ||
         (key === BALANCER_EXCLUSION_LABEL && BALANCER_EXCLUSION_ANNOTATION in annotations);
     const isFromSoftware = (key: string): boolean =>

@@ -78,6 +78,11 @@ describe("the undeclared settings of a node", () => {
             setupOf([], { labels: { [ZONE]: "a" }, kubectlLabels: [ZONE] }),
             `label ${ZONE}`,
         ],
+        [
+            "omit the label that mkectl sets with --labels",
+            setupOf(["--labels=mke/version=v4.2.1"], { labels: { "mke/version": "v4.2.1" } }),
+            "",
+        ],
         ["omit a label of --labels that the Node has lost", setupOf(["--labels=a=b"]), ""],
         [
             "omit the labels of a CSI driver and of a custom feature rule",
