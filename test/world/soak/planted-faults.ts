@@ -18,8 +18,8 @@ export interface Focus {
     readonly triggers?: RegExp;
     /** A trigger kills or suspends the command instead of injecting a fault, and the trial ends with a recovery. */
     readonly interrupts?: true;
-    /** Runs `--mode manifests` instead of `--mode faults`. */
-    readonly manifests?: true;
+    /** Runs this mode instead of `--mode faults`. */
+    readonly mode?: "manifests" | "undeclared";
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
     readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
@@ -427,7 +427,12 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
                 "return { files: facts.declared, deleted: [], lacking: [] };",
             ),
         ],
-        focus: { manifests: true },
+        focus: { mode: "manifests" },
+    },
+    {
+        title: "a replacement does not compare the old node's settings with its successor's",
+        patches: [stub("decide/undeclared/undeclared", "findLacking", "return [];")],
+        focus: { mode: "undeclared" },
     },
     {
         title: "the node of a killed join stays after the program has dropped it",

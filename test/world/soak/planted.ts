@@ -5,6 +5,7 @@ import { faultsMode } from "./modes/faults";
 import { manifestsMode } from "./modes/manifests";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
+import { undeclaredMode } from "./modes/undeclared";
 import { type Focus, PLANTED_FAULTS, type PlantedFault } from "./planted-faults";
 
 interface PlantedOptions {
@@ -17,8 +18,8 @@ interface PlantedOptions {
     readonly only: string | undefined;
 }
 
-function modeFor({ protection, edits, days, manifests }: Focus): Mode {
-    if (manifests === true) return manifestsMode;
+function modeFor({ protection, edits, days, mode }: Focus): Mode {
+    if (mode !== undefined) return { manifests: manifestsMode, undeclared: undeclaredMode }[mode];
     if (days !== undefined) return (options) => daysMode({ ...options, only: days });
     if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
     return edits === undefined ? faultsMode : plantedMistakesMode;
