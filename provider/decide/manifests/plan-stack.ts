@@ -115,8 +115,11 @@ function findLacking({ live, bySha256 }: ObjectEvidence, checksums: readonly str
     return live.filter((object) => !described.some((other) => matches(object, other)));
 }
 
-export function checksumsOf(copy: StackCopy | undefined, matches = (_: StackFile): boolean => true): Checksums {
-    const entries = Object.entries(copy?.files ?? {}).filter(([, file]) => matches(file));
+export function checksumsOf(
+    copy: StackCopy | undefined,
+    matches = (_file: StackFile, _name: string): boolean => true,
+): Checksums {
+    const entries = Object.entries(copy?.files ?? {}).filter(([name, file]) => matches(file, name));
     return Object.fromEntries(entries.map(([name, { sha256 }]) => [name, sha256]));
 }
 
@@ -126,12 +129,27 @@ export function mustRefuse({ own, isJoin, declared }: StackFacts, { lacking }: S
     return lacking.length > 0 && (writesOwnFile || (isJoin && own !== undefined));
 }
 
-/** Another controller's files afterwards. It gets what the target declares, but keeps its own version of a file. */
-export function planOtherCopy({ declared }: StackFacts, { deleted }: StackPlan, copy: StackCopy): Checksums {
-    return without(
-        { ...checksumsOf(copy), ...declared, ...checksumsOf(copy, ({ origin }) => origin !== "copy") },
-        deleted,
-    );
+/**
+ * Another controller's files afterwards. It gets what the target declares, but keeps its own version of a file. The
+ * version that the target's edit replaces is not its own, unless the program still declares it there.
+ */
+export function planOtherCopy(facts: StackFacts, { deleted }: StackPlan, copy: StackCopy): Checksums {
+    const { declared, previouslyDeclared } = facts;
+    const isOwn = ({ origin, sha256, isCurrent }: StackFile, name: string): boolean =>
+        origin !== "copy" && (origin !== "declared" || isCurrent === true || previouslyDeclared[name] !== sha256);
+    return without({ ...checksumsOf(copy), ...declared, ...checksumsOf(copy, isOwn) }, deleted);
+}
+
+/** True if the stack survives the departure of any one controller unchanged. */
+export function isReplicated({ own, others }: StackFacts): boolean {
+    const copies = own === undefined ? others : [own, ...others];
+    return copies.length > 1 && listDifferences(copies).length === 0;
+}
+
+/** The target's files once a departing controller has handed the stack over. Undefined if it needs none, or none are safe. */
+export function planInheritance({ own, others }: StackFacts, { files, lacking }: StackPlan): Checksums | undefined {
+    const isHeir = own !== undefined || others.length === 1;
+    return isHeir && lacking.length === 0 ? { ...checksumsOf(own), ...files } : undefined;
 }
 
 function without(files: Checksums, names: readonly string[]): Checksums {

@@ -244,8 +244,9 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
             .map(([path, file]) => toDesiredFile(path, file)),
     );
     const markerEntries = recordedFiles(operation);
+    // A manifest's entry may have been recorded after the probe, and then still lacks the size and mtime.
     const isUpToDate = ({ path, sha256 }: DesiredFile): boolean =>
-        path in markerEntries && hostFacts.files?.[path]?.sum === sha256;
+        markerEntries[path]?.endsWith(" 0 0") === false && hostFacts.files?.[path]?.sum === sha256;
     const filesToInspect = desiredFiles.filter((file) => !isUpToDate(file));
     // A bundle that is known to have other content is not hashed again.
     const paths = [...new Set(filesToInspect.flatMap(({ path }) => [...parentDirectories(path), path]))].filter(

@@ -102,7 +102,12 @@ export async function surveyStacks(
         if (!readers.has(sha256))
             readers.set(sha256, async () => (source === undefined ? Buffer.from(content) : readFile(source)));
     }
-    const contentOf = async (sha256: string): Promise<Buffer> => (await readers.get(sha256)?.()) ?? Buffer.alloc(0);
+    const contents = new Map<string, Buffer>();
+    const contentOf = async (sha256: string): Promise<Buffer> => {
+        const content = contents.get(sha256) ?? (await readers.get(sha256)?.()) ?? Buffer.alloc(0);
+        contents.set(sha256, content);
+        return content;
+    };
     const isDeclaredElsewhere = (name: string): boolean =>
         // An unreachable controller must not keep its successor from dropping a manifest.
         (isIncomplete && !isJoin) ||

@@ -3,7 +3,13 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { checkOrWarn } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
-import { listDifferences, mustRefuse, planOtherCopy } from "../../decide/manifests/plan-stack";
+import {
+    isReplicated,
+    listDifferences,
+    mustRefuse,
+    planInheritance,
+    planOtherCopy,
+} from "../../decide/manifests/plan-stack";
 import {
     COPY_RECORD_NAME,
     manifestNameOf,
@@ -81,6 +87,9 @@ export const syncManifests = onlyIf(
             listWarnings(survey).forEach((warning) => log.warn(warning));
             if (survey.isIncomplete && !isJoin) log.warn(UNREACHABLE_WARNING);
             const [own, others] = listChanges(survey);
+            // Read first, because one controller's change may delete the file that another one needs.
+            for (const change of [own, ...others])
+                for (const name of listWrites(change)) await survey.contentOf(change.files[name] ?? "");
             await operation.heldLock.assertHeld();
             await recordWrites(operation, own, isJoin, deadline);
             // The leader creates an object as soon as it has the file, so it comes last.
@@ -104,27 +113,48 @@ export const syncManifests = onlyIf(
     ),
 );
 
-/** Copies the stacks that only a departing controller has to one that stays. A failure does not stop the removal. */
+/**
+ * Completes the other controllers' copies of a departing controller's stacks, and copies a stack that only it has. An
+ * administrator may have edited it after its successor joined. A failure does not stop the removal.
+ */
 export const handOverManifests = stage(
     "handing over manifests",
     ({ timeouts }) => timeouts.files,
     async (operation: HostOperation, deadline: Deadline) => {
-        const handOver = async (): Promise<void> => {
-            const stacks = (await listStackFiles(operation, deadline)).filter(isAdministratorsManifest).map(stackOf);
-            const [heir, ...others] = stacks.length === 0 ? [] : (await openOthers(operation)).others;
-            if (heir === undefined) return;
-            const target: MemberHost = { ...heir, inputs: { ...heir.inputs, files: {} } };
-            const request = { target, others: [operation, ...others], isIncomplete: false, isJoin: false, stacks };
-            const survey = await surveyStacks(operation, request, deadline);
-            if (survey === undefined) return;
-            const unique = survey.stacks.filter(({ facts }) => facts.own === undefined && facts.others.length === 1);
-            const [change] = listChanges({ ...survey, stacks: unique });
-            if ((await installManifests(change, survey, deadline)) > 0)
-                operation.log.line(`copied the manifests in ${change.stacks.join(", ")} to ${heir.target.address}`);
-        };
-        await checkOrWarn(operation.log, "that another controller has this one's manifests", handOver());
+        await checkOrWarn(
+            operation.log,
+            "that the other controllers have its manifests",
+            handOver(operation, deadline),
+        );
     },
 );
+
+async function handOver(operation: HostOperation, deadline: Deadline): Promise<void> {
+    const stacks = (await listStackFiles(operation, deadline)).filter(isAdministratorsManifest).map(stackOf);
+    const heirs = stacks.length === 0 ? [] : (await openOthers(operation)).others;
+    for (const heir of heirs) {
+        // The heir is planned as a joining controller without `files`, which replaces its outdated copies.
+        const target: MemberHost = { ...heir, inputs: { ...heir.inputs, files: {} } };
+        const others = [operation, ...heirs.filter((other) => other !== heir)];
+        const survey = await surveyStacks(
+            operation,
+            { target, others, isIncomplete: false, isJoin: true, stacks },
+            deadline,
+        );
+        if (survey === undefined || survey.stacks.every(({ facts }) => isReplicated(facts))) return;
+        const inherited = survey.stacks.flatMap(({ name, facts, plan }) => {
+            const files = planInheritance(facts, plan);
+            return files === undefined ? [] : { name, files };
+        });
+        const change = {
+            manifests: survey.own,
+            stacks: inherited.map(({ name }) => name),
+            files: Object.fromEntries(inherited.flatMap(({ files }) => Object.entries(files))),
+        };
+        if ((await installManifests(change, survey, deadline)) > 0)
+            operation.log.line(`copied the manifests in ${change.stacks.join(", ")} to ${heir.target.address}`);
+    }
+}
 
 async function planOrRefuse(
     operation: HostOperation,

@@ -82,6 +82,37 @@ describeScenes("manifests", __filename, [
             ["shop.yaml"],
         );
     }),
+    withStacks("departing controllers complete the copy of a successor that joined earlier", async (scene, stacks) => {
+        writeManifest(scene.sim, ALL, "platform/shop");
+        await scene.up({ cp: "c1 c2 c3 c4" });
+        writeManifest(scene.sim, ALL, "platform/late");
+        await scene.wait(10);
+        await scene.up({ cp: "c4" });
+        await scene.wait(10);
+        assert.deepEqual([filesOn(scene, "c4"), stacks.pruned], [["late.yaml", "shop.yaml"], []]);
+    }),
+    withStacks("a replacement renames a declared manifest without deleting its objects", async (scene, stacks) => {
+        const named = (name: string) => ({ files: { [manifestPath(name)]: { content: namespaces("shop") } } });
+        await scene.up({ plane: named("platform/a") });
+        await scene.wait(10);
+        await scene.up({ cp: REPLACED, plane: named("platform/b") });
+        assert.deepEqual([filesOn(scene, "c4"), stacks.pruned], [["b.yaml"], []]);
+    }),
+    withStacks("an edit with `--target` reaches the controllers that could prune its new object", async (scene) => {
+        await scene.up({ plane: withShop(namespaces("shop")) });
+        const edited = namespaces("shop", "billing");
+        await scene.up({ plane: withShop(edited) }, { targets: ["c1"] });
+        assert.equal(scene.sim.getHost("c3").files.text(SHOP), edited);
+        await scene.up({ plane: withShop(edited) });
+    }),
+    withStacks("the preview announces no deletion of a manifest that moves with `dataDir`", async (scene) => {
+        const plane = declaring("platform/tools");
+        await scene.up({ plane });
+        const files = { "/data/k0s/manifests/platform/tools.yaml": { content: namespaces("tools") } };
+        await scene.preview({ cp: "c1=c4 c2 c3", plane, per: { c4: { dataDir: "/data/k0s", files } } });
+        assert.match(scene.log.join("\n"), /will be replaced/);
+        assert.doesNotMatch(scene.log.join("\n"), /DELETES/);
+    }),
     withStacks(
         "a joiner takes the leader's copy of a stack that differs, keeps its own file, and warns",
         async (scene) => {
