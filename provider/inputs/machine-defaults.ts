@@ -8,6 +8,7 @@
  * `intent.machine`.
  */
 import type { ControllerAddress } from "../model/inputs";
+import { optionsOf } from "../model/options/defaults";
 import { parseIntent } from "../model/program/intent";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 
@@ -35,9 +36,15 @@ export function withMachineDefaults(olds: RawObject, news: RawObject): RawObject
     return { ...inputs, labels: { ...machineLabels, ...declaredLabels } };
 }
 
-/** True if the callback creates the node's machine, and the program leaves `connection.dialErrorLimit` at its default. */
-export function awaitsMachine({ intent, connection }: RawObject): boolean {
-    return parseIntent(intent).machine !== undefined && isMissing(objectOrEmpty(connection)["dialErrorLimit"]);
+/**
+ * True if the node's machine may still be booting at its create, and the program leaves `connection.dialErrorLimit` at
+ * its default. A host that must be adopted is already running.
+ */
+export function awaitsMachine({ intent, connection, defaults, adopt }: RawObject): boolean {
+    const mayBeBooting =
+        parseIntent(intent).machine !== undefined ||
+        (optionsOf({ defaults }).awaitsNewMachines && adopt !== "required");
+    return mayBeBooting && isMissing(objectOrEmpty(connection)["dialErrorLimit"]);
 }
 
 /**

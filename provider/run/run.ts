@@ -101,7 +101,7 @@ export class Run {
     readonly prefetched = new Map<string, PrefetchedFiles>();
     /** The checks of a whole cluster that one node has already run for all others. */
     readonly clusterChecks = new Set<string>();
-    /** The resources (`nodeKey`) whose create waits for a machine from the `machine` callback. */
+    /** The resources (`nodeKey`) whose create waits for its machine to boot. */
     readonly awaitedMachines = new Set<string>();
     readonly unresponsiveHosts = new UnresponsiveHosts();
     readonly inFlight = new InFlightOperations();

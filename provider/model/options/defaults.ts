@@ -29,6 +29,8 @@ export interface SelectedOptions {
     readonly revertsInOneRun: boolean;
     /** A new `host` that proves to be the node's machine does not replace the node. */
     readonly followsMovedHosts: boolean;
+    /** A create that may join gives its machine until `timeouts.connect` to boot. */
+    readonly awaitsNewMachines: boolean;
 }
 
 export function optionsOf({ defaults }: { readonly defaults?: unknown }): SelectedOptions {
@@ -47,6 +49,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         skipsUnreachableWorkers: isV1,
         revertsInOneRun: isV1,
         followsMovedHosts: isV1,
+        awaitsNewMachines: isV1,
     };
 }
 

@@ -22,6 +22,7 @@ import { isLastController } from "../../decide/tasks/remove";
 import type { HeldLock } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/in-flight";
+import { awaitBootingMachine } from "./booting-machine";
 import { connectOrRequestRetry } from "./connect";
 import { gatherFacts, type ProgressSource } from "./facts";
 import { runCancellable, throwIfStopped } from "./cancellation";
@@ -70,6 +71,7 @@ export async function runRounds<T>(
         await requireEngine("looking for the cluster");
         // Stop after Ctrl-C, for example. An operation that may already have changed something continues.
         if (purpose === "change") throwIfStopped(node, node.progress.hasStartedChanges);
+        if (purpose === "change") await awaitBootingMachine(node);
         const sessionOrOutcome = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
         const isConnected = "cluster" in sessionOrOutcome;
         const outcome = isConnected ? await runRoundAndCloseSession(sessionOrOutcome, round) : sessionOrOutcome;

@@ -1,19 +1,107 @@
 import assert from "node:assert/strict";
 import { objectOrEmpty } from "../../../provider/model/raw-object";
-import type { Scene } from "../../world/engine/scene";
+import type { Scene, SceneStart } from "../../world/engine/scene";
 import { connectionVia } from "../../world/engine/setup";
 import { describeScenes } from "../../world/engine/describe-scenes";
+import { parseKey, SshServer } from "../../world/sim/servers/ssh-server";
+import { newSshKey } from "../../world/support/ssh-key";
 
 const POOL = { machine: () => ({ triggers: ["i-1"] }), timeouts: { connect: 600 } };
 
-function bootSlowly({ sim }: Scene, name: string): void {
+function bootSlowly({ sim }: Scene, name: string, seconds = 400): void {
     sim.getHost(name).powerOff();
-    sim.world.clock.after(400, () => sim.getHost(name).powerOn());
+    sim.world.clock.after(seconds, () => sim.getHost(name).powerOn());
 }
 
-describeScenes("a machine from the machine callback", __filename, [
+/** SSH responds at once, but accepts the program's key only after that many seconds. */
+function installKeyAfter({ sim }: Scene, name: string, seconds: number): void {
+    const host = sim.getHost(name);
+    const listener = host.listener.bind(host);
+    const readyAt = sim.now + seconds;
+    const withoutKey = new SshServer(host, parseKey(newSshKey()));
+    host.listener = (port, ...rest) =>
+        port === 22 && sim.now < readyAt ? (socket) => withoutKey.accept(socket) : listener(port, ...rest);
+}
+
+/** Runs a command that must fail, and returns its errors and its duration. */
+async function timeFailure({ sim }: Scene, command: () => Promise<string>): Promise<[string, number]> {
+    const startedAt = sim.now;
+    const errors = await command();
+    assert.notEqual(errors, "");
+    return [errors, sim.now - startedAt];
+}
+
+const PLAIN: SceneStart = {
+    plain: true,
+    cp: "c1 c2 c3",
+    pools: { pool: "w1" },
+    balancer: "nlb",
+    all: { timeouts: {} },
+};
+const NEW_WORKER = { pools: { pool: "w1 w2" } };
+
+describeScenes("a machine that is still booting", __filename, [
     {
-        title: "has until timeouts.connect to boot, and its state keeps the default limit",
+        title: "replaces plain resources that the program has dropped, and the log names the wait",
+        start: PLAIN,
+        async play(scene) {
+            for (const name of ["c4", "c5", "w2"]) bootSlowly(scene, name, 200);
+            installKeyAfter(scene, "c6", 200);
+            await scene.up({ cp: "c4 c5 c6", pools: { pool: "w2" } });
+            assert.deepEqual([...scene.erased].sort(), ["c1", "c2", "c3", "w1"]);
+            assert.match(scene.log.join("\n"), /c4: waiting up to 300 s \(`timeouts.connect`\) for \S+ to boot/);
+            assert.equal(objectOrEmpty(scene.stack.state.get("c4")?.outs["connection"])["dialErrorLimit"], 10);
+        },
+    },
+    {
+        title: "fails at timeouts.connect, and joins once that is raised",
+        start: PLAIN,
+        async play(scene) {
+            bootSlowly(scene, "w2", 700);
+            const [errors, seconds] = await timeFailure(scene, () => scene.tryUp(NEW_WORKER));
+            assert.match(errors, /timeouts\.connect/);
+            assert.ok(seconds > 280 && seconds < 320, `${seconds} s`);
+            await scene.up({ ...NEW_WORKER, all: { timeouts: { connect: 600 } } });
+        },
+    },
+    {
+        title: "is not awaited after Ctrl-C",
+        start: PLAIN,
+        async play(scene) {
+            bootSlowly(scene, "w2");
+            scene.sim.world.clock.after(30, () => scene.cancel());
+            const [errors, seconds] = await timeFailure(scene, () => scene.tryUp(NEW_WORKER));
+            assert.match(errors, /cancelled/);
+            assert.ok(seconds < 40, `${seconds} s`);
+        },
+    },
+    {
+        title: "is not awaited by a preview, an adoption or a password",
+        start: PLAIN,
+        async play(scene) {
+            installKeyAfter(scene, "w2", 1000);
+            const connection = { ...connectionVia(scene.sim, scene.stack.bastion), password: "word" };
+            for (const command of [
+                async () => (await scene.preview(NEW_WORKER)) + scene.log.join("\n"),
+                () => scene.tryUp({ ...NEW_WORKER, per: { w2: { adopt: "required" } } }),
+                () => scene.tryUp({ ...NEW_WORKER, per: { w2: { connection } } }),
+            ]) {
+                const [errors, seconds] = await timeFailure(scene, command);
+                assert.match(errors, /authentication/i);
+                assert.ok(seconds < 20, `${seconds} s`);
+            }
+        },
+    },
+    {
+        title: "is not awaited in a program without the defaults",
+        start: { cp: "c1" },
+        async play(scene) {
+            bootSlowly(scene, "w1");
+            assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /dialErrorLimit/);
+        },
+    },
+    {
+        title: "from the machine callback has until timeouts.connect to boot, and its state keeps the default limit",
         start: { cp: "c1" },
         async play(scene) {
             const edit = { pools: { pool: "w1" }, args: { pool: POOL } };
@@ -26,7 +114,7 @@ describeScenes("a machine from the machine callback", __filename, [
         },
     },
     {
-        title: "keeps an explicit dialErrorLimit",
+        title: "from the machine callback keeps an explicit dialErrorLimit",
         start: { cp: "c1" },
         async play(scene) {
             const connection = { ...connectionVia(scene.sim, scene.stack.bastion), dialErrorLimit: 10 };
