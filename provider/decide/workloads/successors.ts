@@ -232,6 +232,19 @@ export function findNodesReplacedBy(
     return isNewPool ? dropped : [];
 }
 
+/** The leaving nodes whose place a joining node takes: its own resource's old node, and those of `findNodesReplacedBy`. */
+export function findPredecessors(
+    kind: NodeKind,
+    owner: string,
+    cluster: ClusterFacts,
+    departures: RemovalContext,
+): RecordedNode[] {
+    const joining = departures.declaredNodes.find((candidate) => candidate.kind === kind && candidate.owner === owner);
+    if (joining === undefined) return [];
+    const oldNodes = leavingNodes(kind, cluster, owner, departures).filter((node) => matchesOwner(joining, node.owner));
+    return [...oldNodes, ...findNodesReplacedBy(joining, cluster, departures)];
+}
+
 /** True if the program declares a node that may run pods, and whose host is not known to be in the cluster already. */
 export function expectsNewNode(cluster: ClusterFacts, { declaredNodes }: RemovalContext): boolean {
     const joined = [...recordedWorkers(cluster), ...recordedControllers(cluster, [])];

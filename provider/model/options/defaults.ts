@@ -31,6 +31,8 @@ export interface SelectedOptions {
     readonly followsMovedHosts: boolean;
     /** A create that may join gives its machine until `timeouts.connect` to boot. */
     readonly awaitsNewMachines: boolean;
+    /** A machine whose cloud-init is still running does not replace a healthy node. */
+    readonly requiresFinishedCloudInit: boolean;
 }
 
 export function optionsOf({ defaults }: { readonly defaults?: unknown }): SelectedOptions {
@@ -50,6 +52,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         revertsInOneRun: isV1,
         followsMovedHosts: isV1,
         awaitsNewMachines: isV1,
+        requiresFinishedCloudInit: isV1,
     };
 }
 

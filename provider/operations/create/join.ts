@@ -17,6 +17,7 @@ import { lackingValuesWarning, listLackingAtAdoption } from "../../decide/declar
 import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
 import { missingTokenFileWarning } from "../../decide/join/bootstrap";
+import { refuseWhileCloudInitRuns } from "../../decide/join/cloud-init";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { removeUnreachableAdvice, findDownPredecessors } from "../../decide/dead-nodes/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
@@ -31,6 +32,7 @@ import { addNode } from "../../pipelines/add-node";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { hasUpdatedJoinRecord } from "../../pipelines/join-settings";
 import { undoJoin, requireVolumesKept } from "../../pipelines/undo-join";
+import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
@@ -92,9 +94,12 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
         locksMachine: () => true,
         // Slow work that runs before the lock is taken.
         prepare: async (round) => {
-            if (isJoin(round.plan)) await replanAfterCloudInit(round);
-            // Joining the first controller with a newer k0s version starts a cluster upgrade.
-            if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
+            if (isJoin(round.plan)) {
+                await replanAfterCloudInit(round);
+                requireFinishedCloudInit(round.facts);
+                // Joining the first controller with a newer k0s version starts a cluster upgrade.
+                await prepareUpgradeByJoin(round);
+            }
             await options.prefetch?.beforeJoin(round);
         },
         beforeRemovingDead: (round) => requireHostCanJoin(options, round),
@@ -112,6 +117,11 @@ export async function replanAfterCloudInit({
 }: ReconcileRound): Promise<void> {
     if (host?.runsCloudInit === true && (await waitForCloudInit(hostContextOf(target, inputs, host))))
         throw new HostChangedError({ stage: PROBE_STAGE, host: inputs.host, what: "cloud-init has finished" });
+}
+
+function requireFinishedCloudInit(facts: Facts): void {
+    const refusal = refuseWhileCloudInitRuns(facts, acceptedDegradedFromEnv());
+    if (refusal !== undefined) throw toRefusedError(refusal, facts.inputs.host);
 }
 
 /**
@@ -158,6 +168,8 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
         const refusal = refuse(`the rollout stopped, because ${failedNode} has not completed its join`, []);
         throw toRefusedError({ ...refusal, advice, begun: hasPartialChanges(facts) }, facts.inputs.host);
     }
+    // `prepare` is skipped if only the plan under the lock permits the join.
+    requireFinishedCloudInit(facts);
     await warnIfOverMaxControllers(session, facts.cluster, plan.undo?.member);
     const replacementContext = replacementContextOf(session.run, facts);
     // These predecessors appear to be down, but are not necessarily dead.

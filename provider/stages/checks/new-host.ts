@@ -10,7 +10,7 @@ import { hasHook } from "../hooks";
 
 const CLOUD_INIT_STAGE = "waiting for cloud-init";
 
-/** Returns whether cloud-init has finished. A timeout only warns, because a user-data script may be waiting for k0s. */
+/** Returns whether cloud-init has finished. A timeout only warns, and the caller decides whether to go on. */
 export const waitForCloudInit = loggedStage(
     CLOUD_INIT_STAGE,
     ({ timeouts }) => timeouts.connect,
@@ -28,7 +28,9 @@ export const waitForCloudInit = loggedStage(
         });
         return stageValue(
             hasFinished,
-            hasFinished ? undefined : withWarning("it is still running; continuing without it"),
+            hasFinished
+                ? undefined
+                : withWarning("it is still running at `timeouts.connect`, and may reboot the machine later"),
         );
     },
 );
