@@ -308,7 +308,7 @@ export interface TimeoutArgs {
     addons?: Input<number>;
     /** Seconds to wait for all commands of one hook. Default 300. */
     hook?: Input<number>;
-    /** Seconds to wait for all `files` to be uploaded. Default 3600. */
+    /** Seconds to wait for all `files` to be uploaded, and for files to be labelled for SELinux. Default 3600. */
     files?: Input<number>;
 }
 

@@ -9,7 +9,7 @@ import { readEnvList } from "../basics/env-list";
 import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/backups/plan-restore";
 import { ACCEPT_DEGRADED_ENV } from "../model/checks/health";
-import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
+import { labelSelinux, relabelBinaries } from "../stages/files/label-selinux";
 import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
@@ -130,7 +130,7 @@ export const restoreWorkers = pipeline(
                       step(checkWorkerDropIns, restoration),
                       downgradedWorkers.includes(node) && step(stageWorkerDowngrade, restoration),
                       step(redirectWorker, restoration),
-                      downgradedWorkers.includes(node) && relabelSelinux,
+                      downgradedWorkers.includes(node) && relabelBinaries,
                   ]
                 : [
                       resetWorkers.includes(node) && [stopService, resetHost, cleanFolders],

@@ -8,7 +8,7 @@ import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { Changes } from "../decide/tasks/changes";
 import { isContainerdDropIn } from "../model/versions/upgrade";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
-import { relabelSelinux } from "../stages/files/label-selinux";
+import { relabelBinaries } from "../stages/files/label-selinux";
 import { findObsoleteFiles, removeManagedFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
@@ -93,7 +93,7 @@ export const verifyVersionSwitch = pipeline(({ kind }: HostOperation, change: Ve
     verifyAfterRestart,
     kind === "controller" && waitForKubelet,
     step(verifyVersion, change),
-    relabelSelinux,
+    relabelBinaries,
     waitForNodeAndProcesses,
 ]);
 

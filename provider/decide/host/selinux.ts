@@ -24,8 +24,13 @@ export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
 }
 
 /** The paths to relabel. A path that does not exist yet inherits its directory's label or is relabelled later. */
-export function selinuxPaths({ dataDir, k0sPath }: NodePaths): string[] {
-    return [k0sPath, `${dataDir}/bin`, `${dataDir}/containerd`, "/etc/cni", "/opt/cni"];
+export function selinuxPaths(paths: NodePaths): string[] {
+    return [...binaryPaths(paths), `${paths.dataDir}/containerd`, "/etc/cni", "/opt/cni"];
+}
+
+/** The paths that a change of k0s's version rewrites. containerd's directory, with every file of every image, keeps its labels. */
+export function binaryPaths({ dataDir, k0sPath }: NodePaths): string[] {
+    return [k0sPath, `${dataDir}/bin`];
 }
 
 export interface NodePaths {

@@ -1,5 +1,5 @@
 import type { SelinuxRule } from "../../model/host";
-import { type NodePaths, selinuxPaths, selinuxRules } from "../../decide/host/selinux";
+import { binaryPaths, type NodePaths, selinuxPaths, selinuxRules } from "../../decide/host/selinux";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
@@ -7,19 +7,18 @@ import { hasHook } from "../hooks";
 import { hostRefusal } from "../refusal";
 import type { InstallContext, HostContext } from "../operation";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
-import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
-import { COMMAND_SECONDS } from "../timing";
+import { type Action, nothingToDo, onlyIf, stage, type TimeLimit, withWarning } from "../stage";
 
 const STAGE = "labelling for SELinux";
-/** Adding an SELinux rule takes several seconds. */
-const LABEL_SECONDS = 2 * COMMAND_SECONDS;
+/** Labelling takes as long as the host has files, and its images may have millions. */
+const LABEL_LIMIT: TimeLimit = ({ timeouts }) => timeouts.files;
 
 /**
  * If SELinux is enabled, adds the missing file context rules that k0s requires and relabels existing files (MKE 4 "Add
  * nodes", "SELinux labels"). Skipped without the SELinux tools, which preflight requires if the labels matter. Fails if
  * the host has a conflicting rule.
  */
-export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: InstallContext, deadline: Deadline) => {
+export const labelSelinux = stage(STAGE, LABEL_LIMIT, async (operation: InstallContext, deadline: Deadline) => {
     const { target, hostFacts } = operation;
     const missingTools = hostFacts.missingSelinuxTools;
     if (missingTools !== undefined) return withWarning(`skipped: ${missingTools.join(" and ")} not installed`);
@@ -49,17 +48,21 @@ export function checkContainerPolicy(operation: InstallContext): void {
     operation.log.warn(`${what}. The join fails unless \`hooks.beforeAdd\` installs it.`);
 }
 
-/** Relabels the binaries that k0s unpacked at its first start, which have inherited their directory's label. */
-export const relabelSelinux = onlyIf(
-    canLabel,
-    stage("labelling k0s binaries", LABEL_SECONDS, async (operation: HostContext, deadline: Deadline) => {
-        const { target } = operation;
-        logRestorecon(
-            operation,
-            await target.assets.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline),
-        );
-    }),
-);
+/** Relabels what k0s created at its first start, which has inherited its directory's label. */
+export const relabelSelinux = defineRelabel(selinuxPaths);
+
+/** Relabels the binaries after a change of k0s's version. */
+export const relabelBinaries = defineRelabel(binaryPaths);
+
+function defineRelabel(listPaths: (paths: NodePaths) => string[]): Action<HostContext> {
+    return onlyIf(
+        canLabel,
+        stage("labelling k0s binaries", LABEL_LIMIT, async (operation: HostContext, deadline: Deadline) => {
+            const relabel = listPaths(pathsOf(operation));
+            logRestorecon(operation, await operation.target.assets.labelSelinux({ relabel }, deadline));
+        }),
+    );
+}
 
 /** Deletes the rules that pulumi-mke added, if they still exist. */
 export async function unlabelSelinux(context: HostContext, deadline: Deadline): Promise<void> {

@@ -4,7 +4,12 @@ import { Deadline } from "../../../provider/basics/deadline";
 import { RefusedError } from "../../../provider/basics/errors";
 import { selinuxRules } from "../../../provider/decide/host/selinux";
 import { nothingToDo } from "../../../provider/stages/stage";
-import { labelSelinux, unlabelSelinux } from "../../../provider/stages/files/label-selinux";
+import {
+    labelSelinux,
+    relabelBinaries,
+    relabelSelinux,
+    unlabelSelinux,
+} from "../../../provider/stages/files/label-selinux";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import {
@@ -58,6 +63,21 @@ describe("labelling for SELinux", () => {
         ]);
         assert.equal(await stageOutcome(given, labelSelinux), "enforcing, 0 rules added");
         assert.equal(given.assetState.rules.length, 6);
+    });
+
+    it("walks the images only in a join, and for as long as timeouts.files", async () => {
+        const { operation } = world();
+        const walks: { readonly hasImages: boolean; readonly input: string | undefined }[] = [];
+        operation.target.assets.labelSelinux = async ({ relabel }, { input }) => {
+            assert.ok(relabel.includes("/var/lib/k0s/bin"));
+            walks.push({ hasImages: relabel.includes("/var/lib/k0s/containerd"), input });
+            return "";
+        };
+        for (const label of [labelSelinux, relabelSelinux, relabelBinaries]) await label(operation);
+        assert.deepEqual(
+            walks,
+            [true, true, false].map((hasImages) => ({ hasImages, input: "timeouts.files" })),
+        );
     });
 
     it("refuses if the host has conflicting rules", async () => {
