@@ -281,7 +281,10 @@ export interface FileArgs {
 
 /** Timeouts in seconds. A change applies to later operations. */
 export interface TimeoutArgs {
-    /** Seconds to wait for the host to accept an SSH connection, and again for cloud-init to finish. Default 300. */
+    /**
+     * Seconds to wait for the host to accept an SSH connection, and again for cloud-init to finish. Default 300. A higher
+     * value extends the stages that have no timeout of their own in proportion.
+     */
     connect?: Input<number>;
     /** Seconds to wait for the cluster or node lock; 0 fails immediately if the lock is held. Default 600. */
     lock?: Input<number>;

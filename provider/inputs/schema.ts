@@ -4,7 +4,7 @@
  * In a field, `shape` is the validator, `fallback` is the default, and `required` is the error message for a missing
  * value. The second argument of `object` maps commonly mistaken field names to error messages.
  */
-import { DEFAULT_DRAIN_SECONDS } from "../model/inputs";
+import { DEFAULT_CONNECT_SECONDS, DEFAULT_DRAIN_SECONDS } from "../model/inputs";
 import { drainRules } from "./drain-rules";
 import { deleteLocalData, withStoredLocalData } from "./local-data";
 import type { NodeKind } from "../model/inputs";
@@ -167,7 +167,7 @@ const mke = object({
  */
 const timeouts = object(
     {
-        connect: { shape: positiveSeconds, fallback: 300 },
+        connect: { shape: positiveSeconds, fallback: DEFAULT_CONNECT_SECONDS },
         lock: { shape: seconds, fallback: 600 },
         binary: { shape: positiveSeconds, fallback: 600 },
         etcdJoin: { shape: positiveSeconds, fallback: 300 },

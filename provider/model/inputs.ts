@@ -101,6 +101,7 @@ export interface K0sSource {
 export type Protection = "strict" | "standard" | "none";
 
 export const DEFAULT_DRAIN_SECONDS = 300;
+export const DEFAULT_CONNECT_SECONDS = 300;
 
 export interface DrainInputs {
     readonly enabled: boolean;

@@ -2,17 +2,23 @@ import type { ProbePaths } from "../adapters/host";
 import type { Deadline } from "../basics/deadline";
 import type { HostFacts } from "../model/host";
 import type { HostContext } from "./operation";
-import { commandDeadline } from "./timing";
+import { COMMAND_SECONDS, scaledDeadline } from "./timing";
 
 type Host = Pick<HostContext, "target" | "inputs">;
 
 /** Reads the host's current facts, because an operation's `hostFacts` date from before its first change. */
-export function reprobe(host: Host, deadline: Deadline = commandDeadline()): Promise<HostFacts> {
+export function reprobe(
+    host: Host,
+    deadline: Deadline = scaledDeadline(COMMAND_SECONDS, host.inputs),
+): Promise<HostFacts> {
     return host.target.probe(pathsOf(host), deadline);
 }
 
 /** The part of `reprobe` that is cheap enough to poll. */
-export function readK0sStatus(host: Host, deadline: Deadline = commandDeadline()): Promise<HostFacts["status"]> {
+export function readK0sStatus(
+    host: Host,
+    deadline: Deadline = scaledDeadline(COMMAND_SECONDS, host.inputs),
+): Promise<HostFacts["status"]> {
     return host.target.k0sStatus(pathsOf(host), deadline);
 }
 

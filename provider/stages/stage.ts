@@ -14,6 +14,7 @@ import type { Log } from "../basics/log";
 import type { LogLevel } from "../basics/log-levels";
 import { withProgressLog } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
+import { scaledDeadline } from "./timing";
 
 /** The context that every stage needs. */
 export interface StageContext {
@@ -45,13 +46,13 @@ interface TimeoutInputs<T> {
 }
 
 /**
- * How long a stage may take: seconds, or a selector such as `({ timeouts }) => timeouts.api`. The selector is also
- * applied to the inputs' names, so that a timeout error can name the input to raise.
+ * How long a stage may take: seconds for `scaledDeadline`, or a selector such as `({ timeouts }) => timeouts.api`. The
+ * selector is also applied to the inputs' names, so that a timeout error can name the input to raise.
  */
 export type TimeLimit = number | (<T>(inputs: TimeoutInputs<T>) => T);
 
 function createDeadline(limit: TimeLimit, inputs: NodeInputs): Deadline {
-    if (typeof limit === "number") return Deadline.afterSeconds(limit);
+    if (typeof limit === "number") return scaledDeadline(limit, inputs);
     // The `maintenance` input is optional, so the selector needs a fallback.
     const seconds = limit({ maintenance: { timeout: 0, rebootTimeout: 0 }, ...inputs });
     const inputName = limit(timeoutInputNames(inputs));

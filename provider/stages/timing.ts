@@ -1,6 +1,7 @@
 import { Deadline } from "../basics/deadline";
+import { DEFAULT_CONNECT_SECONDS, type NodeInputs } from "../model/inputs";
 
-/** Fixed limits for one remote command, and for a set of read-only checks. */
+/** The limits for one remote command, and for a set of read-only checks. See `scaledDeadline`. */
 export const COMMAND_SECONDS = 60;
 export const CHECK_SECONDS = 60;
 
@@ -21,4 +22,13 @@ export const ADDONS_STABLE_MS = 10_000;
 
 export function commandDeadline(): Deadline {
     return Deadline.afterSeconds(COMMAND_SECONDS);
+}
+
+/**
+ * The deadline of a step that has no timeout of its own. It grows in proportion to `timeouts.connect`, so that one input
+ * gives a slow host more time. It never shrinks.
+ */
+export function scaledDeadline(seconds: number, { timeouts }: Pick<NodeInputs, "timeouts">): Deadline {
+    const factor = timeouts.connect / DEFAULT_CONNECT_SECONDS;
+    return factor < 1 ? Deadline.afterSeconds(seconds) : Deadline.afterSeconds(seconds * factor, "timeouts.connect");
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
-import { type TimeLimit, stage, type StageContext } from "../../provider/stages/stage";
+import { type TimeLimit, stage, type StageContext, stageValue } from "../../provider/stages/stage";
 import { buildOperation } from "../world/support/fake-operation";
 import { withTimeouts } from "../world/support/stage-outcome";
 
@@ -42,4 +42,19 @@ describe("a stage that runs out of time", () => {
             message: plain.message,
         });
     });
+});
+
+describe("a stage without a timeout of its own", () => {
+    for (const [connect, seconds, input] of [
+        [30, 60, undefined],
+        [300, 60, "timeouts.connect"],
+        [900, 180, "timeouts.connect"],
+    ] as const) {
+        it(`has ${seconds} s if timeouts.connect is ${connect}`, async () => {
+            const readLimit = stage("working", 60, async (_: StageContext, deadline: Deadline) =>
+                stageValue([Math.round((deadline.remaining + deadline.elapsed) / 1000), deadline.input]),
+            );
+            assert.deepEqual(await readLimit(withTimeouts(buildOperation().operation, connect)), [seconds, input]);
+        });
+    }
 });
