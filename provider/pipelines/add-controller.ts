@@ -39,6 +39,7 @@ import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, StepResult, step } from "./pipeline";
 import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
+import { registerLostNode } from "./register-again";
 import { waitForNodeAndProcesses } from "./restart";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
@@ -103,6 +104,7 @@ export const resumeControllerJoin = pipeline((operation: HostOperation, ownMembe
         extendLockLease,
         startService,
         memberId.captureFrom(waitForVoter, otherMemberIds),
+        registerLostNode,
         step(verifyVoterAndFinish, memberId, upgrade),
     ];
 });

@@ -18,6 +18,7 @@ import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
+import { registerLostNode } from "./register-again";
 import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 
@@ -42,6 +43,7 @@ export const addWorker = pipeline<HostOperation>(() => [
 /** Resumes a join that was interrupted after the service was installed. From there k0s completes it by itself. */
 export const resumeWorkerJoin = pipeline<HostOperation>(() => [
     startService,
+    registerLostNode,
     waitForNode,
     requireLockHeld,
     uncordonNode,
