@@ -196,6 +196,19 @@ export function apiAddresses(peerHosts: readonly string[], controlNodes: readonl
     return [...new Set([...peerHosts, ...otherAddresses])];
 }
 
+/** The `/readyz` checks that a healthy member's API server fails, at the first of its addresses that responds. */
+export async function readFailingApiChecks(
+    connection: ClusterConnection,
+    { controlNodes }: ClusterFacts,
+    member: Member | undefined,
+): Promise<string[]> {
+    if (member?.health !== "healthy") return [];
+    const requests = apiAddresses(member.peerHosts, controlNodes).map((address) =>
+        connection.kubeAt(address, HEALTH_PROBE_TIMEOUT).failingReadyChecks(),
+    );
+    return Promise.any(requests).catch(() => []);
+}
+
 /** Uses the first address that responds. If none does, the member is unhealthy. */
 async function probeMember(
     connection: ClusterConnection,

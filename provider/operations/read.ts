@@ -3,6 +3,8 @@ import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { InvalidYaml } from "../cluster/unusable-helper";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
+import { readFailingApiChecks } from "../cluster/cluster-view";
+import { findHostMember } from "../decide/etcd/host-member";
 import { certificateAndEtcdWarnings } from "../decide/health/warnings";
 import { describeFault } from "../decide/host/next-start";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
@@ -56,8 +58,15 @@ function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown, host: Host
     return uncheckedOutputs(outs, host);
 }
 
+async function gatherRefreshFacts(session: Session): Promise<Facts> {
+    const facts = await gatherSharedFacts(session);
+    const { host, cluster, peerAddress } = facts;
+    const member = host?.units.controller && findHostMember(host, cluster, peerAddress);
+    return { ...facts, failingApiChecks: await readFailingApiChecks(session.cluster, cluster, member) };
+}
+
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {
-    const { facts, plan } = await planUntilStable(session, () => gatherSharedFacts(session), decideDrift);
+    const { facts, plan } = await planUntilStable(session, () => gatherRefreshFacts(session), decideDrift);
     const { host, cluster } = facts;
     // Keep the resource of an interrupted join in the state, because only its delete cleans up the host.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;

@@ -18,6 +18,7 @@ import { installService, startService, withJoinToken } from "../stages/service/i
 import { waitForVoter } from "../stages/membership/join-etcd";
 import { markJoined } from "../stages/node/mark-node";
 import { requireJoinable } from "../stages/checks/recheck-membership";
+import { requireReadyJoiners } from "../stages/checks/unfinished-joiners";
 import { requireLockHeld, shortenLockLease, extendLockLease } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
 import { warnOfMissingFlagFiles } from "../stages/files/files-in-use";
@@ -59,6 +60,7 @@ export const addController = pipeline(
         const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
         return [
             step(runJoinChecks, { controllers, files }),
+            requireReadyJoiners,
             prepareJoiningHost,
             staleEtcdMember && step(deleteStaleEtcdMember, staleEtcdMember),
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),

@@ -38,7 +38,7 @@ export interface TrackedNode {
     mayRebuild?: boolean;
     /** Restarting this controller now would lose etcd quorum, so its update waits for another controller to join. */
     awaitsControllerJoin?: boolean;
-    /** The controller has joined etcd and released the cluster lock, and is waiting for its Node to become Ready. */
+    /** The controller has joined etcd and released the cluster lock, and is waiting for its Node to become Ready. False after that wait. */
     isStarting?: boolean;
 }
 
@@ -94,12 +94,17 @@ export class InFlightOperations {
      * - Removing a controller waits for the removal of the unhealthy etcd members that block it.
      * - Removing the last controller waits for all other removals.
      * - A restart that would lose etcd quorum waits for controllers that may be joining.
+     * - A new controller waits for the resumed joins of members, whose failure keeps it from joining.
      *
      * None of the awaited operations waits for a controller itself, so there is no deadlock.
      */
     listBlockingOperations(node: TrackedNode, action: Action, isLastController: boolean): string[] {
         if (node.awaitsControllerJoin === true)
             return this.possibleConcurrentJoins(node).map(({ inputs }) => resourceName(inputs));
+        if (isController(node) && action === "add" && node.state.memberId === undefined)
+            return this.otherJoiningControllers(node.inputs)
+                .filter(({ state, isStarting }) => state.memberId !== undefined && isStarting === undefined)
+                .map(nameOf);
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
         const waitsForControllers = action === "remove" && isLastController;

@@ -144,6 +144,16 @@ class KubeClient implements Kube {
         }
     }
 
+    async failingReadyChecks(): Promise<string[]> {
+        try {
+            await this.requester.request(({ get }) => get("/readyz"));
+            return [];
+        } catch (error) {
+            if (error instanceof KubeError) return error.causes.flatMap(({ reason }) => reason ?? []);
+            throw error;
+        }
+    }
+
     async requireReadableSecret(namespace: string, name: string): Promise<void> {
         await this.requester.find(({ core }) => core.readNamespacedSecret({ namespace, name }));
     }

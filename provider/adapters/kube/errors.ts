@@ -60,11 +60,12 @@ function isTransient(code: number): boolean {
     return code === REQUEST_TIMEOUT || code === TOO_MANY_REQUESTS || code >= SERVER_ERROR;
 }
 
-/** Parses a `Status` object. For any other body, the first line is the reason. */
+/** Parses a `Status` object. For any other body, the first line is the reason, and failed health checks are the causes. */
 function parseStatus(text: string): Pick<KubeError, "reason" | "causes"> {
     const { message, details } = parseJsonObject(text);
     const causes = (objectOrEmpty(details)["causes"] ?? []) as readonly StatusCause[];
     if (typeof message === "string") return { reason: message, causes };
     // Proxies and health checks respond in plain text.
-    return { reason: firstLine(text).slice(0, 200), causes: [] };
+    const failedChecks = text.match(/(?<=^\[-\])\S+(?= failed)/gm) ?? [];
+    return { reason: firstLine(text).slice(0, 200), causes: failedChecks.map((reason) => ({ reason })) };
 }

@@ -49,6 +49,8 @@ export interface Kube {
     annotateCluster(annotations: Annotations): Promise<void>;
     /** True if the API server's health endpoint at `path` reports success. */
     isReady(path: "/readyz" | "/readyz/etcd"): Promise<boolean>;
+    /** The names of the checks that `/readyz` reports as failed, such as `kms-providers`. */
+    failingReadyChecks(): Promise<string[]>;
     /**
      * Fails if the API server cannot decrypt the Secret. Discards the content, and succeeds if the Secret is missing.
      */

@@ -1,21 +1,31 @@
 /** A controller whose API port is closed looks healthy from its own host. Only the helper controller's probe shows the fault. */
+import { shortList } from "../../basics/text";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 
 const FAULT = "is not ready, or its port is closed to another controller";
+const NOT_READY = "/readyz is not ok";
 
-export function apiServerFaults(member: Member | undefined): string[] {
-    return member?.health !== "unhealthy" || member.learner ? [] : [`the API server of ${member.name} ${FAULT}`];
+/** `failingChecks` are those of `/readyz`. A member's health depends only on the check `etcd`. */
+export function apiServerFaults(member: Member | undefined, failingChecks: readonly string[] = []): string[] {
+    if (member === undefined || member.learner) return [];
+    if (member.health === "unhealthy") return [`the API server of ${member.name} ${FAULT}`];
+    return failingChecks.length === 0 ? [] : [`on ${member.name}, ${describeUnreadyApi(failingChecks)}`];
+}
+
+export function describeUnreadyApi(failingChecks: readonly string[]): string {
+    return failingChecks.length === 0 ? NOT_READY : `${NOT_READY}: the API server fails ${shortList(failingChecks)}`;
 }
 
 /** Only a refresh waits long enough to tell this fault from a restart, so an update keeps the stored finding. */
 export function keepApiServerFault(found: readonly string[] = [], stored: readonly string[] = []): string[] {
-    return [...new Set([...found, ...stored.filter((message) => message.endsWith(FAULT))])];
+    const faults = stored.filter((message) => message.endsWith(FAULT) || message.includes(NOT_READY));
+    return [...new Set([...found, ...faults])];
 }
 
 /** The Service `kubernetes` still leads to such a controller while its k0s runs, so any node's connection can fail. */
 export function blameApiServers(symptom: string, cluster: ClusterFacts): string {
     const running = cluster.members.filter((member) => heartbeatAge(member, cluster) < DEAD_AFTER_MS);
-    const faults = running.flatMap(apiServerFaults);
+    const faults = running.flatMap((member) => apiServerFaults(member));
     return faults.length === 0 ? symptom : `${faults.join("; ")}. That may be why ${symptom}`;
 }

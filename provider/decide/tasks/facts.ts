@@ -55,6 +55,8 @@ export interface Situation {
     readonly isClusterBusy?: boolean;
     /** The missing or invalid files with which k0s would not start. Read only if a declared value is to be restored. */
     readonly brokenFiles?: readonly string[] | undefined;
+    /** The `/readyz` checks that the controller's API server fails. Read only for a refresh. */
+    readonly failingApiChecks?: readonly string[];
     /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }

@@ -56,10 +56,11 @@ export function decideDrift(facts: Facts): DriftDecision {
 }
 
 /** Skips a controller whose other drift already explains the fault. An API server may have only just started. */
-function withApiServerFault(repair: Repair | undefined, { host, cluster, peerAddress }: Facts): Repair | undefined {
+function withApiServerFault(repair: Repair | undefined, facts: Facts): Repair | undefined {
+    const { host, cluster, peerAddress, failingApiChecks } = facts;
     const isWorking = repair?.action === "nothing" || repair?.action === "adopt";
     if (!isWorking || host?.units.controller === undefined || processDrift(host).length > 0) return repair;
-    const faults = apiServerFaults(findHostMember(host, cluster, peerAddress));
+    const faults = apiServerFaults(findHostMember(host, cluster, peerAddress), failingApiChecks);
     if (faults.length === 0) return repair;
     return { ...repair, reported: [...(repair.reported ?? []), ...faults], shouldRecheck: true };
 }

@@ -262,11 +262,21 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
         const unapplied = originOf(plan) === "adopted" ? findUnappliedInputs(plan.host, facts.inputs) : undefined;
         return { id: resourceIdOf(operation), outputs, unapplied };
     } catch (error) {
+        blockFurtherJoins(run, operation);
         // An ordinary error keeps the old outputs, in which the next update finds the settings to replace.
         if (options.previousSettings !== undefined && continuesJoin(plan) && !hasUpdatedJoinRecord(operation))
             throw error;
         throw options.wrapError(operation, error);
     }
+}
+
+/**
+ * Call after a failed join, before the lock is released. If the controller is already in etcd, each further controller
+ * would probably fail in the same way, and add a voter that does not work (safety.md 14).
+ */
+export function blockFurtherJoins(run: Run, { inputs, progress, clusterFacts, nodeName }: HostOperation): void {
+    if (progress.memberId === undefined) return;
+    run.failures.add(inputs, clusterFacts.helperController.clusterId, { blocks: "joins", name: nodeName });
 }
 
 async function warnAboutAdoptedNode(operation: HostOperation, round: ReconcileRound<AddPlanWithHost>): Promise<void> {

@@ -5,14 +5,13 @@
  * 2. c3 takes the lock and joins etcd. Meanwhile, c2 waits for its Node.
  * 3. c2 takes the lock again and completes its join.
  */
-import { CommandError } from "../../basics/errors";
 import { NO_LOCK } from "../../lock/no-lock";
 import { waitForNode } from "../../stages/node/wait-for-node";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
 import { InitFailure } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
 import { newNode, type ManagedNode, withSession } from "../reconcile/session";
-import { type JoinResult, type JoinOptions, joinTask } from "./join";
+import { blockFurtherJoins, type JoinResult, type JoinOptions, joinTask } from "./join";
 
 /**
  * Joins a node, and yields the lock midway if another controller is waiting to join. The type `ManagedNode` is the provider's
@@ -30,25 +29,11 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
         if (lockState.hasYieldedLock) operation.heldLock.keepRecord();
         return lockState.hasYieldedLock;
     };
-    const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {
-        // A controller that fails after becoming a voter blocks further controller joins in this run.
-        const rejectsWrites =
-            error instanceof CommandError &&
-            error.topic === "k0s-settings" &&
-            operation.progress.memberId !== undefined;
-        if (lockState.voterOperation !== undefined || rejectsWrites)
-            run.failures.add(inputs, operation.clusterFacts.helperController.clusterId, {
-                blocks: "joins",
-                name: operation.nodeName,
-            });
-        // An InitFailure is already wrapped: it carries the partial state that Pulumi must store.
-        return error instanceof InitFailure ? error : options.wrapError(operation, error);
-    };
+    // An InitFailure is already wrapped: it carries the partial state that Pulumi must store.
+    const wrapError = (operation: HostOperation, error: unknown): unknown =>
+        error instanceof InitFailure ? error : options.wrapError(operation, error);
     // `reconcile` runs the join under the lock. It returns when the join is complete or has yielded the lock.
-    const firstResult = await reconcile(
-        node,
-        joinTask(run, { ...options, wrapError: recordAndWrapError, shouldReleaseLockEarly }),
-    );
+    const firstResult = await reconcile(node, joinTask(run, { ...options, wrapError, shouldReleaseLockEarly }));
     const { voterOperation, hasYieldedLock } = lockState;
     if (voterOperation === undefined || hasYieldedLock !== true) return firstResult;
 
@@ -63,14 +48,12 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
         await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));
         resumedNode.isStarting = false;
         const { isForDeadNode } = voterOperation;
-        return reconcile(
-            resumedNode,
-            joinTask(run, { ...options, wrapError: recordAndWrapError, isForDeadNode, hasYieldedLock: true }),
-        );
+        return reconcile(resumedNode, joinTask(run, { ...options, wrapError, isForDeadNode, hasYieldedLock: true }));
     };
     return run.inFlight.track(resumedNode, "add", () =>
         completeJoin().catch((error: unknown) => {
-            throw recordAndWrapError(voterOperation, error);
+            blockFurtherJoins(run, voterOperation);
+            throw wrapError(voterOperation, error);
         }),
     );
 }

@@ -2,6 +2,7 @@ import { connectEtcd } from "../../adapters/etcd/client";
 import { connectKube } from "../../adapters/kube/client";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { describeUnreadyApi } from "../../decide/health/api-server";
 import { memberIdToHex } from "../../model/cluster";
 import { requireJoinerWrites } from "../health/writes";
 import type { HostOperation } from "../operation";
@@ -98,7 +99,7 @@ async function readClusterId({ target, inputs }: HostOperation, deadline: Deadli
     try {
         return (await kube.isReady("/readyz"))
             ? { done: await kube.clusterId() }
-            : { pendingReason: "/readyz is not ok" };
+            : { pendingReason: describeUnreadyApi(await kube.failingReadyChecks()) };
     } finally {
         kube.close();
     }

@@ -41,6 +41,15 @@ describe("errors of the Kubernetes API", () => {
         assert.match(message, /500 \[-\]etcd failed$/);
     });
 
+    it("list the failed checks of a health endpoint as causes", () => {
+        const text =
+            "[+]ping ok\n[-]kms-providers failed: reason withheld\n[-]poststarthook/rbac failed\nreadyz check failed";
+        assert.deepEqual(errorFromResponse("h", request, { status: 500, text }).causes, [
+            { reason: "kms-providers" },
+            { reason: "poststarthook/rbac" },
+        ]);
+    });
+
     it("show nothing else of the answer", () => {
         const text = JSON.stringify({ kind: "Status", message: "no", data: { password: "s3cret" } });
         assert.doesNotMatch(inspect(errorFromResponse("h", request, { status: 500, text })), /s3cret/);

@@ -37,4 +37,66 @@ function deletedNodeScene(name: string, edit: Partial<SceneProgram>, predecessor
 describeScenes("a new node that does not become ready", __filename, [
     deletedNodeScene("c4", { cp: "c1=c4 c2 c3" }, "c1"),
     deletedNodeScene("w3", { pools: { pool: "w1=w3 w2" } }, "w1"),
+    { ...deletedNodeScene("c2", { cp: "c1=c2" }, "c1"), start: { ...START, cp: "c1" } },
+    {
+        title: "names its failing /readyz check, and is the only such voter however often the run is retried",
+        start: START,
+        async play(scene) {
+            const edit = { cp: "c1=c4 c2=c5 c3=c6" };
+            const hosts = ["c4", "c5", "c6"].map((name) => scene.sim.getHost(name));
+            for (const host of hosts) host.failingReadyChecks = ["kms-providers"];
+            for (const seed of [1, 2, 3, 4]) {
+                scene.stack.shuffleCalls(seed);
+                const errors = await scene.tryUp(edit);
+                assert.match(errors, /\/readyz is not ok: the API server fails kms-providers/);
+                assert.match(errors, /c\d has not completed its join/);
+                assert.deepEqual([scene.sim.memberNames().length, scene.erased], [4, []]);
+            }
+            for (const host of hosts) host.failingReadyChecks = [];
+            await scene.up(edit);
+            assert.deepEqual(scene.sim.memberNames().sort(), ["c4", "c5", "c6"]);
+        },
+    },
+    {
+        title: "is the only such voter if each run is killed",
+        start: START,
+        async play(scene) {
+            const edit = { cp: "c1=c4 c2=c5 c3=c6" };
+            const hosts = ["c4", "c5", "c6"].map((name) => scene.sim.getHost(name));
+            for (const host of hosts) host.failingReadyChecks = ["kms-providers"];
+            for (const seed of [1, 2, 3, 4]) {
+                scene.stack.shuffleCalls(seed);
+                scene.sim.world.clock.after(100, () => scene.kill());
+                await scene.tryUp(edit);
+                await scene.wait();
+                assert.equal(scene.sim.memberNames().length, 4);
+            }
+            for (const host of hosts) host.failingReadyChecks = [];
+            await scene.up(edit);
+            assert.deepEqual(scene.sim.memberNames().sort(), ["c4", "c5", "c6"]);
+        },
+    },
+    {
+        title: "can be replaced by a machine that passes /readyz",
+        start: START,
+        async play(scene) {
+            scene.sim.getHost("c4").failingReadyChecks = ["kms-providers"];
+            assert.match(await scene.tryUp({ cp: "c1=c4 c2 c3" }), /kms-providers/);
+            await scene.up({ cp: "c1=c5 c2 c3" });
+            assert.deepEqual(scene.sim.memberNames().sort(), ["c2", "c3", "c5"]);
+        },
+    },
+    {
+        title: "is reported by a refresh if /readyz fails later, until it recovers",
+        start: START,
+        async play(scene) {
+            const host = scene.sim.getHost("c2");
+            host.failingReadyChecks = ["kms-providers"];
+            assert.equal(await scene.refresh(), "");
+            assert.match(scene.warnings, /on c2, \/readyz is not ok: the API server fails kms-providers/);
+            host.failingReadyChecks = [];
+            await scene.refresh();
+            assert.doesNotMatch(scene.warnings, /readyz/);
+        },
+    },
 ]);

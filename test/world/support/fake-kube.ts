@@ -38,6 +38,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             objects.annotations = { ...objects.annotations, ...annotations } as Record<string, string>;
         },
         isReady: async () => true,
+        failingReadyChecks: async () => [],
         hasBootstrapToken: async () => false,
         setBootstrapTokenExpiry: async () => undefined,
         workerTokens: async () => [],

@@ -111,6 +111,8 @@ export class SimHost {
     commandRunsUntil = 0;
     /** The ports on which the host rejects new connections from other hosts. */
     rejectedPorts: readonly number[] = [];
+    /** The checks of `/readyz` that an API server on this host fails although its etcd works. */
+    failingReadyChecks: readonly string[] = [];
     runsCloudInit = false;
     hasCloudInitFailed = false;
     /** The mount points of network file systems. */

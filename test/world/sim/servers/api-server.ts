@@ -80,6 +80,9 @@ export class ApiServers {
         const request = parseRequest(incoming);
         const { cluster, member } = daemon;
         if (cluster === undefined || member === undefined) return { status: 503, content: "starting" };
+        const failures = daemon.host.failingReadyChecks.map((name) => `[-]${name} failed: reason withheld\n`);
+        if (request.path === "/readyz" && failures.length > 0)
+            return { status: 500, content: `[+]ping ok\n${failures.join("")}readyz check failed\n` };
         if (request.path.startsWith("/readyz"))
             return this.readiness({ isEtcdHealthy: daemon.alive && cluster.etcd.hasQuorum(member.id) });
         if (!incoming.isAuthorized) return new StatusError(401, "Unauthorized", "Unauthorized").response;
