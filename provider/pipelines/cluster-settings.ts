@@ -16,6 +16,7 @@ import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { adviseOnChanges } from "../decide/settings/write-outage";
+import { isInOutage, newWatch } from "../decide/settings/write-watch";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
 import { acceptDegradedCommand } from "../model/checks/health";
@@ -132,7 +133,7 @@ interface RestartOptions {
 async function restartController(controller: HostOperation, options: RestartOptions): Promise<void> {
     const baseline = options.isOutage ? {} : await measureBalancerRotation(controller);
     // The watch disarms the alarm, which can keep the API server from starting.
-    const writeWatch = options.point && { point: options.point, isRestored: true, failures: [] };
+    const writeWatch = options.point && newWatch(options.point, { isRestored: true });
     const operation = { ...controller, progress: { ...newProgress(), baseline, writeWatch } };
     throwIfNodeRenamed(operation);
     const phases = {
@@ -169,10 +170,10 @@ export async function revertIfClusterIsHarmed(
     { phase, error }: PhaseFailure,
 ): Promise<unknown> {
     const { value: trial } = update.trial;
-    const { isOutage: rejectsWrites = false, isRestored = false } = operation.progress.writeWatch ?? {};
+    const { writeWatch: watch } = operation.progress;
     // If its own rollback was impossible, so are the others. If that has not helped, another controller has the setting too.
-    if (rejectsWrites)
-        return isRestored && operation.peers.listControllers().length > 0
+    if (isInOutage(watch))
+        return watch?.isRestored && operation.peers.listControllers().length > 0
             ? revertHarmfulSettings(operation, update, error)
             : error;
     if (phase === "checkingCluster") return revertHarmfulSettings(operation, update, error);
@@ -223,7 +224,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     );
     const reverted: string[] = [];
     const { writeWatch: watch } = operation.progress;
-    const rejectsWrites = watch?.isOutage === true;
+    const rejectsWrites = isInOutage(watch);
     const nextStep = watch?.point.changes.length ? adviseOnChanges(watch.point) : "Correct or revert the edit.";
     const advice = harm.message.includes(nextStep) ? "" : ` ${nextStep}`;
     const postponed: (() => Promise<void>)[] = [];
@@ -232,7 +233,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     try {
         const isUrgent =
             rejectsWrites || isOutage((await bestEffort(observeHarm(operation, trial))) ?? {}, trial.nodeNames);
-        const options = { isOutage: isUrgent, awaitsNode: false, point: rejectsWrites ? watch.point : undefined };
+        const options = { isOutage: isUrgent, awaitsNode: false, point: rejectsWrites ? watch?.point : undefined };
         await write(await revertController(await withFreshHostFacts(operation), ownInputs, options));
         reverted.push(operation.nodeName);
         await write(releaseTurn);
@@ -245,7 +246,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
             await write(await revertController(withRollbackLock(await peer.open()), inputs, options));
             reverted.push(peer.nodeName);
         }
-        operation.progress.writeWatch = watch && { point: watch.point, isRestored: true, failures: [] };
+        operation.progress.writeWatch = watch && newWatch(watch.point, { isRestored: true });
         if (rejectsWrites) await runSteps(operation, [requireWrites, postponed]);
         await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
         await waitForWorkingCluster(operation, trial, { isRecovery: true }).catch(async (error: unknown) => {

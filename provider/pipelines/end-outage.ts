@@ -6,15 +6,17 @@ import { MkeError, reasonOf, RefusedError } from "../basics/errors";
 import { isOutOfSpace } from "../basics/etcd-space";
 import type { ClusterConnection } from "../cluster/controller";
 import { adviseOnChanges } from "../decide/settings/write-outage";
+import { newWatch } from "../decide/settings/write-watch";
 import { ETCD_QUOTA } from "../model/settings/etcd-quota";
 import type { FinishedChange, RestorePoint } from "../model/settings/restore-point";
-import { findOutage, requireWrites } from "../stages/health/writes";
+import { judgeWrites, outageError, requireWrites } from "../stages/health/writes";
 import type { InstallContext } from "../stages/operation";
 import { writeHostMarker } from "../stages/record-operation";
 import { readK0sStatus } from "../stages/reprobe";
+import { protectLaterEdits } from "../stages/service/later-edits";
 import { isRollbackQuorumSafe, restorePreviousFiles } from "../stages/service/reconfigure-service";
 import {
-    discardRestorePoint,
+    discardRestorePointIfRecovered,
     readRestorePoint,
     recordRollback,
     withSufficientQuota,
@@ -38,43 +40,78 @@ interface ChangedPeer extends FinishedChange {
     readonly peer: InstallContext;
 }
 
+interface HarmfulChange {
+    readonly point: RestorePoint;
+    /** An earlier run has already rolled back the host itself. */
+    readonly isRestored: boolean;
+    /** etcd has exceeded its quota. */
+    readonly isFull: boolean;
+    readonly changedPeers: readonly ChangedPeer[];
+}
+
+/** Returns undefined if the controller has no usable restore point, or if no rollback can help. */
 export async function restoreIfFailing(
     host: InstallContext,
     cluster: ClusterConnection | undefined,
     open: OpenController,
 ): Promise<EndedOutage | undefined> {
-    const point = await readRestorePoint(host);
-    if (point?.host !== host.inputs.host || !mayRestart(host)) return undefined;
-    // If a controller has joined or left since, writes have worked with the change.
-    const { members } = (cluster && (await bestEffort(cluster.etcd.members()))) ?? {};
-    if (members !== undefined && members.length !== point.peers.length + 1) return undefined;
+    const point = await readUsableRestorePoint(host, cluster);
+    if (point === undefined) return undefined;
     // A rollback is not repeated, but its alarm may remain.
     const isRestored = point.settings !== undefined && host.hostFacts.marker?.operation?.isRolledBack === true;
-    const outage = await findOutage(host, point, { isRestored });
-    const changedPeers = outage === undefined ? [] : await openChangedPeers(point, open);
-    if (outage === undefined || (isRestored && changedPeers.length === 0)) return { endedAt: performance.now() };
-    const isFull = isOutOfSpace(outage.message);
+    const verdict = await judgeWrites(host, newWatch(point, { isRestored }));
+    if (verdict.result === "unknown") host.log.line(`${host.nodeName} is not rolled back: ${verdict.reason}`, "quiet");
+    if (verdict.result !== "outage") return { endedAt: performance.now() };
+
+    const changedPeers = await openChangedPeers(point, open);
+    if (isRestored && changedPeers.length === 0) return { endedAt: performance.now() };
+    const isFull = isOutOfSpace(verdict.reason);
     if (isFull && !isRestored && !(await mayHaveLoweredQuota(host, point))) return undefined;
+
     const what = `${host.nodeName} has rejected writes since an interrupted change`;
-    try {
-        if (!isRestored) await rollBack(host, point, cluster);
-        // Any member that has the small quota raises the alarm again, although a single write may pass first.
-        if (changedPeers.length > 0 && ((await findOutage(host, point, { isRestored: true })) !== undefined || isFull))
-            for (const changedPeer of changedPeers) await rollBackPeer(changedPeer, cluster);
-        host.progress.writeWatch = { point, isRestored: true, failures: [] };
-        await requireWrites(host);
-        await waitUntilK0sResponds(host);
-        await discardRestorePoint(host);
-    } catch (error) {
+    await undoChange(host, { point, isRestored, isFull, changedPeers }, cluster).catch((error: unknown) => {
         if (error instanceof RefusedError) host.log.warn(`${what}. ${reasonOf(error)}`);
         else if (error instanceof MkeError)
             host.log.warn(`${what}, and its rollback has failed: ${reasonOf(error)}. ${MANUAL_ADVICE}`);
         throw error;
-    }
+    });
     const outcome = `${what}. Its old settings were restored, and writes work again.`;
     host.log.warn(outcome);
-    const error = outage.withAddedAdvice(`${outcome} ${adviseOnChanges(point)}`);
+    const error = outageError(host, verdict).withAddedAdvice(`${outcome} ${adviseOnChanges(point)}`);
     return { error, inputsHash: point.inputsHash, endedAt: performance.now() };
+}
+
+async function readUsableRestorePoint(
+    host: InstallContext,
+    cluster: ClusterConnection | undefined,
+): Promise<RestorePoint | undefined> {
+    const point = await readRestorePoint(host);
+    if (point?.host !== host.inputs.host || !mayRestart(host)) return undefined;
+    // If a controller has joined or left since, writes have worked with the change.
+    const { members } = (cluster && (await bestEffort(cluster.etcd.members()))) ?? {};
+    return members === undefined || members.length === point.peers.length + 1 ? point : undefined;
+}
+
+/** Rolls back the host, and then the controllers that were changed before it if that is not enough. */
+async function undoChange(
+    host: InstallContext,
+    { point, isRestored, isFull, changedPeers }: HarmfulChange,
+    cluster: ClusterConnection | undefined,
+): Promise<void> {
+    const restoredWatch = newWatch(point, { isRestored: true });
+    if (!isRestored) {
+        await protectLaterEdits(host, point);
+        await rollBack(host, point, cluster);
+    }
+    if (changedPeers.length > 0) {
+        const { result } = await judgeWrites(host, restoredWatch);
+        // Any member that has the small quota raises the alarm again, although a single write may pass first.
+        if (result === "outage" || isFull) for (const peer of changedPeers) await rollBackPeer(peer, cluster);
+    }
+    host.progress.writeWatch = restoredWatch;
+    await requireWrites(host);
+    await waitUntilK0sResponds(host);
+    await discardRestorePointIfRecovered(host);
 }
 
 /** Without its database, k0s would start a new cluster (safety.md 13). No setting stops a service. */
@@ -106,10 +143,11 @@ async function rollBackPeer(
     { peer, point, record }: ChangedPeer,
     cluster: ClusterConnection | undefined,
 ): Promise<void> {
+    await protectLaterEdits(peer, point);
     await writeHostMarker(peer, record, commandDeadline());
     await rollBack(peer, point, cluster);
     // The next controller may restart only once this one votes again.
-    await findOutage(peer, point, { isRestored: true });
+    await judgeWrites(peer, newWatch(point, { isRestored: true }));
 }
 
 async function rollBack(
@@ -120,8 +158,8 @@ async function rollBack(
     const { settings } = point;
     // The database may have grown since.
     const databaseBytes = (cluster && (await bestEffort(cluster.etcd.status())))?.dbSize ?? Infinity;
-    const { failures = [] } = host.progress.writeWatch ?? {};
-    host.progress.writeWatch = { point: { ...point, databaseBytes }, isRestored: false, failures };
+    const watch = host.progress.writeWatch ?? newWatch(point, { isRestored: false });
+    host.progress.writeWatch = { ...watch, point: { ...point, databaseBytes } };
     if (settings !== undefined && !(await isRollbackQuorumSafe(host, point.peers, cluster))) {
         const what = "Its rollback needs a restart: repair the other controllers, then run `pulumi up` again.";
         throw new RefusedError({ stage: "restoring the old settings", host: host.inputs.host, what });

@@ -18,6 +18,7 @@ import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { adviseOnChanges } from "../decide/settings/write-outage";
+import { isInOutage } from "../decide/settings/write-watch";
 import { settleEffects } from "../effects";
 import { withRollbackLock } from "../lock/rollback-lock";
 import { usesDynamicConfig } from "../model/machine/flags";
@@ -26,7 +27,8 @@ import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/membership/node-lookup";
 import { ENCRYPTION } from "../model/settings/table";
 import { waitForProcesses } from "../stages/health/processes";
-import { requireWrites } from "../stages/health/writes";
+import { judgeWrites, outageError, requireWrites } from "../stages/health/writes";
+import { protectLaterEdits } from "../stages/service/later-edits";
 import { listEtcdPeers, recordRollback } from "../stages/service/restore-point";
 import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
@@ -193,10 +195,10 @@ async function rollBack(
 ): Promise<unknown> {
     const { writeWatch: watch } = operation.progress;
     if (!mayBeCausedBySettings(cause)) return cause;
-    if (watch?.isOutage !== true && (phase === "checking" || phase === "confirming")) return cause;
-    if (watch !== undefined) watch.isRollbackTried = true;
+    if (!isInOutage(watch) && (phase === "checking" || phase === "confirming")) return cause;
+    if (watch !== undefined) operation.progress.writeWatch = { ...watch, isRollbackTried: true };
     const explain = (error: MkeError): MkeError =>
-        watch?.isOutage ? error.withAddedAdvice(adviseOnChanges(watch.point)) : error;
+        watch && isInOutage(watch) ? error.withAddedAdvice(adviseOnChanges(watch.point)) : error;
     if ([plan.rollbackFiles, watch?.point.settings ?? [], watch?.point.files ?? []].flat().length === 0)
         return explain(cause);
     try {
@@ -219,8 +221,9 @@ export async function rollBackIfWritesFail(
     const { writeWatch: watch } = operation.progress;
     if (watch === undefined || watch.isRestored || watch.isRollbackTried || cause instanceof ConnectionError)
         return cause;
-    const outage = await requireWrites(operation).catch((error: unknown) => error);
-    return watch.isOutage ? rollBack(operation, plan ?? RESTART_ONLY_PLAN, outage, "recovering") : cause;
+    const verdict = await judgeWrites(operation, watch);
+    if (verdict.result !== "outage") return cause;
+    return rollBack(operation, plan ?? RESTART_ONLY_PLAN, outageError(operation, verdict), "recovering");
 }
 
 export function mayBeCausedBySettings(error: unknown): error is TimeoutError | CommandError {
@@ -243,6 +246,7 @@ export async function restoreSettings(
     const operation = withRollbackLock(changed);
     const { log } = operation;
     const { point, hasServed = false } = operation.progress.writeWatch ?? {};
+    if (point !== undefined) await protectLaterEdits(operation, point);
     if (point !== undefined && point.settings === undefined) {
         await restorePreviousFiles(operation, undefined);
         await requireWrites(operation);
@@ -262,7 +266,7 @@ export async function restoreSettings(
         await waitForK0sAfterRestart(operation);
         if (phase === "recovering") await waitForRecovery(operation);
     } catch (error) {
-        if (operation.progress.writeWatch?.isOutage === true) {
+        if (isInOutage(operation.progress.writeWatch)) {
             await bestEffort(recordRollback(operation));
             return "Its old settings were restored, but that alone has not ended the outage.";
         }

@@ -15,7 +15,7 @@ import { checkExternalAddress } from "../stages/checks/external-address";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
 import type { HostOperation } from "../stages/operation";
 import { repairNextStart } from "../stages/service/repair-next-start";
-import { discardRestorePoint } from "../stages/service/restore-point";
+import { discardRestorePointIfRecovered } from "../stages/service/restore-point";
 import { action } from "../stages/stage";
 import { requireAnnouncedRestart } from "./announced-restart";
 import { revertIfClusterIsHarmed } from "./cluster-settings";
@@ -69,10 +69,7 @@ async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promi
     if (failure === undefined) return;
     const cause = await rollBackIfWritesFail(operation, update.reconfigure.value, failure.error);
     const error = await revertIfClusterIsHarmed(operation, update, { ...failure, error: cause });
-    // The next run needs the restore point unless the old settings are back, and accept writes.
-    const { isRestored, succeededAt, failures = [] } = operation.progress.writeWatch ?? {};
-    if (isRestored && succeededAt !== undefined && failures.length === 0)
-        await bestEffort(discardRestorePoint(operation));
+    await bestEffort(discardRestorePointIfRecovered(operation));
     throw withResumeAdvice(operation, update, error);
 }
 

@@ -19,7 +19,8 @@ import type { FinishedMove, PlannedMove } from "../model/drains/volume-moves";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import type { ClaimToRecreate } from "../model/drains/workloads";
 import type { Handover } from "../model/drains/handover";
-import type { FinishedChange, WriteWatch } from "../model/settings/restore-point";
+import type { FinishedChange } from "../model/settings/restore-point";
+import type { WriteWatch } from "../model/settings/write-watch";
 
 /**
  * The context that all steps ("stages") of a node's create, update or delete share.

@@ -79,11 +79,21 @@ export async function connectKube(
     deadline: Deadline,
     options: Partial<KubeOptions> = {},
 ): Promise<Kube> {
+    const { credentials, server } = await readApiAccess(host, dataDir, deadline);
+    return openKube(host, credentials, { server, ...options });
+}
+
+/** The controller's admin credentials, and the address of its API server as seen from its host. */
+export async function readApiAccess(
+    host: HostView,
+    dataDir: string,
+    deadline: Deadline,
+): Promise<Pick<KubeOptions, "server"> & { readonly credentials: KubeCredentials }> {
     const [credentials, nodeConfig] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
         readRunningConfig(host, deadline),
     ]);
-    return openKube(host, credentials, { server: resolveLocalApiServer(nodeConfig, credentials.server), ...options });
+    return { credentials, server: resolveLocalApiServer(nodeConfig, credentials.server) };
 }
 
 /** Creates a client from known credentials. Every controller accepts them, because all share one CA. */
@@ -332,6 +342,16 @@ class KubeClient implements Kube {
         const path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases?dryRun=All";
         const lease = { metadata: { name: "pulumi-mke-write-test" } };
         await this.requester.writeRaw("POST", path, lease, { "Impersonate-User": "system:kube-scheduler" });
+    }
+
+    async isFillingCaches(): Promise<boolean> {
+        try {
+            await this.requester.request(({ get }) => get("/readyz/informer-sync"));
+            return false;
+        } catch (error) {
+            if (error instanceof KubeError) return /informers? not started/.test(error.reason);
+            throw error;
+        }
     }
 
     async createLease(lease: NewLease): Promise<LeaseObject | undefined> {

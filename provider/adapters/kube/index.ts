@@ -115,6 +115,8 @@ export interface Kube {
     leases(namespace: string, labelSelector?: string): Promise<readonly LeaseObject[]>;
     /** Creates a Lease as a dry run. It acts as the scheduler, because no authorizer applies to the admin. */
     testWrite(): Promise<void>;
+    /** True if the API server reports that it has yet to load the objects that it caches, such as roles. */
+    isFillingCaches(): Promise<boolean>;
     /** Returns undefined if the Lease already exists. */
     createLease(lease: NewLease): Promise<LeaseObject | undefined>;
     /** Returns undefined if the Lease has been modified or deleted. */

@@ -5,6 +5,7 @@
 import { type Drift, otherDrift } from "../../model/drift";
 import { listDisabledComponents } from "../../model/machine/flags";
 import type { HostFacts, SupervisedProcess } from "../../model/host";
+import type { LoggedExit } from "../../model/settings/write-watch";
 
 /** A process that rejects its flags or its configuration exits sooner than this. */
 const STABLE_SECONDS = 5;
@@ -34,4 +35,19 @@ export function describeFailingProcess({ name, state }: SupervisedProcess): stri
 
 export function processDrift(host: HostFacts): Drift[] {
     return findFailingProcesses(host).map(describeFailingProcess).map(otherDrift);
+}
+
+/** k0s logs this after each exit of a process. Its other messages about an exit differ between versions. */
+const RESPAWN_LINE = /msg="respawning in .*\bcomponent=(?<process>etcd|kube-apiserver)\b/;
+/** What k0s itself prints before it exits. OpenRC reports the exit in no other way. */
+const FATAL_LINE = /^Error: /;
+
+/** The exits of k0s, etcd and the API server in a part of k0s's log. */
+export function listLoggedExits(log: string): LoggedExit[] {
+    const lines = log.split("\n").filter((line) => RESPAWN_LINE.test(line) || FATAL_LINE.test(line));
+    return lines.map((line, index) => ({
+        process: RESPAWN_LINE.exec(line)?.groups?.["process"] ?? "k0s",
+        // A fatal line has no timestamp.
+        id: `${lines.slice(0, index).filter((earlier) => earlier === line).length} ${line}`,
+    }));
 }

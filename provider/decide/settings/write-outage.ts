@@ -1,42 +1,31 @@
-/** Decides whether a controller's change has broken writes, and explains that to the user (safety.md 39). */
+/** What a restore point tells about a controller's change, and the advice once that has broken writes (safety.md 39). */
 import { isDeepStrictEqual } from "node:util";
 import { sha256Hex } from "../../basics/hash";
 import { shortList } from "../../basics/text";
 import type { NodeInputs } from "../../model/inputs";
 import { desiredSha256 } from "../../model/options/files";
 import { compareSettingValues } from "../../model/settings/changes";
-import type { RestorePoint, WriteFailure, WriteWatch } from "../../model/settings/restore-point";
+import type { FileChecksum, RestorePoint } from "../../model/settings/restore-point";
 import { settingsOf } from "../host/applied-inputs";
 
-/** Milliseconds. A starting API server rejects requests until it has loaded its roles and admission plugins. */
-export const REJECTION_LIMIT = 20_000;
-const START_LIMIT = 45_000;
-const START_TIME_PER_GIB = 30_000;
-
-export function isWriteOutage(watch: WriteWatch): boolean {
-    const { point, failures, isRestored } = watch;
-    const startLimit = START_LIMIT + (START_TIME_PER_GIB * point.databaseBytes) / 2 ** 30;
-    const rejectedFor = durationOf(watch, ["api-rejects"]);
-    // Nothing is left to undo, so the old settings get the usual time to start.
-    if (isRestored) return durationOf(watch, ["etcd-rejects"]) >= REJECTION_LIMIT || rejectedFor >= startLimit;
-    if (failures.at(-1)?.kind === "etcd-rejects" || rejectedFor >= REJECTION_LIMIT) return true;
-    return durationOf(watch, ["api-down", "api-rejects", blocksQuorum(watch) && "etcd-down"]) >= startLimit;
+/** The other controllers on which the run has not made the same change. */
+export function listUnchangedPeers({ peers, earlierChanges = [] }: RestorePoint): string[] {
+    // A restore point lists every member but its own.
+    return peers.filter((peer) => earlierChanges.every(({ point }) => point.peers.includes(peer)));
 }
 
-/** The controller's etcd stays down, but that is either no outage or not due to the change. */
-export function isHarmlessStop(watch: WriteWatch): boolean {
-    return !watch.isRestored && !blocksQuorum(watch) && durationOf(watch, ["etcd-down"]) >= REJECTION_LIMIT;
-}
-
-/** With three members, the cluster accepts writes however long this one takes to start. */
-function blocksQuorum({ point, succeededAt }: WriteWatch): boolean {
-    return point.peers.length < 2 && point.settings !== undefined && succeededAt === undefined;
-}
-
-/** For how long all tests have failed in one of these ways. */
-function durationOf({ failures }: WriteWatch, kinds: readonly (WriteFailure["kind"] | false)[]): number {
-    const latest = failures.slice(failures.findLastIndex(({ kind }) => !kinds.includes(kind)) + 1);
-    return (latest.at(-1)?.at ?? 0) - (latest[0]?.startedAt ?? 0);
+/**
+ * Who has written a file that a rollback would replace. `restored` are the checksums of what the rollback writes, which
+ * an interrupted one may have written already.
+ */
+export function authorOf(
+    { written = [] }: RestorePoint,
+    { path, sha256 }: FileChecksum,
+    restored: readonly FileChecksum["sha256"][],
+): "pulumi-mke" | "other" | "unknown" {
+    const attempts = written.filter((file) => file.path === path).map((file) => file.sha256);
+    if ([...restored, ...attempts].includes(sha256)) return "pulumi-mke";
+    return attempts.length === 0 ? "unknown" : "other";
 }
 
 /** `names` are settings, "environment" or paths. Whatever the program has not edited is being repaired. */

@@ -13,11 +13,13 @@ export interface RestorePoint {
     /** k0s.yaml, the service and its environment. Absent if the change restarts nothing. */
     readonly settings?: readonly { readonly path: string; readonly content: string | undefined }[];
     readonly files: readonly SavedFile[];
+    /** What the change writes to those paths: one entry for each attempt. Absent in a file of version 0.13.0. */
+    readonly written?: readonly FileChecksum[];
     readonly marker: Pick<HostMarker, "applied" | "flags" | "environment">;
     /** The addresses of the other etcd members. */
     readonly peers: readonly string[];
-    /** The test write failed like this before the change, for example because of an admission policy. */
-    readonly tolerated?: WriteFailure["kind"];
+    /** The test write failed like this before the change, for example because of an admission policy, or was slow. */
+    readonly tolerated?: WriteFailureKind;
     readonly hadSpaceAlarm: boolean;
     readonly databaseBytes: number;
     /** The controllers on which the same run has already changed one of these settings. */
@@ -43,23 +45,11 @@ export interface SavedFile {
     readonly markerEntry: string;
 }
 
-export interface WriteFailure {
-    readonly kind: "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects";
-    readonly reason: string;
-    /** The start and the end of the test, as `performance.now()` values. */
-    readonly startedAt: number;
-    readonly at: number;
-}
+/** `down`: the server does not respond, or is too busy. */
+export type WriteFailureKind = "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects";
 
-/** The test writes through a controller since its change, or since the rollback. */
-export interface WriteWatch {
-    readonly point: RestorePoint;
-    readonly isRestored: boolean;
-    /** Since the last success. */
-    failures: WriteFailure[];
-    succeededAt?: number;
-    isOutage?: boolean;
-    isRollbackTried?: true;
-    /** The API server has responded, and so may have encrypted objects with its new settings. */
-    hasServed?: true;
+export interface FileChecksum {
+    readonly path: string;
+    /** Absent if the file does not exist. */
+    readonly sha256?: string | undefined;
 }

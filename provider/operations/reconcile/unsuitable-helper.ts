@@ -24,20 +24,31 @@ export function avoidNewerHelper({ node }: Session, { cluster }: Pick<Facts, "cl
 /** A joining controller inherits its helper's settings. Those of a failed join may be the cause, and about to change. */
 export function avoidUnfinishedHelper({ node, run }: Session, { cluster }: Facts): RetryRequest | undefined {
     const { address, clusterId } = cluster.helperController;
-    const stored = run.outputs.controllers.listInCluster(clusterId).find(({ outs }) => outs.host === address);
-    if (stored?.outs.status !== "joining" || node.inputs.role === "worker" || node.avoidedHelpers.includes(address))
+    if (
+        !hasUnfinishedJoin(run, clusterId, address) ||
+        node.inputs.role === "worker" ||
+        node.avoidedHelpers.includes(address)
+    )
         return undefined;
     node.avoidedHelpers.push(address);
     return { retryReason: "helper-unfinished" };
 }
 
+function hasUnfinishedJoin({ outputs }: Session["run"], clusterId: string, address: string): boolean {
+    const stored = outputs.controllers.listInCluster(clusterId).find(({ outs }) => outs.host === address);
+    return stored?.outs.status === "joining";
+}
+
 /** One controller's settings can make its API server reject writes that the others accept, as after a failed join. */
-export function avoidRejectingHelper({ node, cluster }: Session, error: unknown): RetryRequest | undefined {
+export function avoidRejectingHelper({ node, run, cluster }: Session, error: unknown): RetryRequest | undefined {
     const { address } = cluster.helperController;
     const { hosts = [], error: firstError } = node.rejections ?? {};
     const isRejection = error instanceof ApiError && error.code === FORBIDDEN && error.details.host === address;
     if (!isRejection || node.progress.hasStartedChanges || hosts.includes(address)) return undefined;
-    node.rejections = { hosts: [...hosts, address], error: firstError ?? error };
+    const advice = `${address} has not finished its join, and its settings may reject writes. Declare that host again, with corrected \`k0sConfig\`, \`installFlags\` or \`environment\`, and run \`pulumi up\`. It can be replaced afterwards.`;
+    const isJoining = hasUnfinishedJoin(run, cluster.helperControllerFacts.clusterId, address);
+    const explained = isJoining ? error.withAddedAdvice(advice) : error;
+    node.rejections = { hosts: [...hosts, address], error: firstError ?? explained };
     return { retryReason: "helper-rejects", error };
 }
 

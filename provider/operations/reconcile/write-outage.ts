@@ -87,9 +87,11 @@ async function openController(
     );
     const marker = ownershipMarkerOf(context.hostFacts);
     if (marker === undefined || !areInSameStack(marker.owner, own.owner)) return undefined;
+    // The killed run has not stored a raised timeout.
+    const timeouts = { ...inputs.timeouts, api: Math.max(inputs.timeouts.api, own.timeouts.api) };
     return {
         ...context,
-        inputs: { ...context.inputs, owner: marker.owner },
+        inputs: { ...context.inputs, owner: marker.owner, timeouts },
         token: marker.token,
         nodeName: marker.nodeName,
         peerAddress: host,

@@ -4,7 +4,7 @@ import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { resolveServerName } from "../../adapters/ssh/server-name";
 import type { Deadline } from "../../basics/deadline";
 import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
-import { type InstallContext, type HostOperation, declarerOf } from "../operation";
+import { type HostContext, type InstallContext, type HostOperation, declarerOf } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -32,13 +32,14 @@ export const writeConfiguration = stage(
 
 /** Keeps a copy of a k0s.yaml with manual changes that are about to be overwritten. */
 export async function preserveConfig(
-    { target, hostFacts, log }: HostOperation,
+    { target, hostFacts, log }: HostContext,
     path: string,
     deadline: Deadline,
+    name = "k0s.yaml",
 ): Promise<void> {
     const content = await target.readFile(path, deadline);
     if (content === undefined) return;
-    const copyPath = `${PRESERVE_DIRECTORY}/k0s.yaml.${hostFacts.clock}`;
+    const copyPath = `${PRESERVE_DIRECTORY}/${name}.${hostFacts.clock}`;
     await target.writeFile(copyPath, content, CONFIG_MODE, deadline);
     log.warn(`${path} is replaced; its copy is ${copyPath}`);
 }

@@ -4,7 +4,7 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { describeUnreadyApi } from "../../decide/health/api-server";
 import { memberIdToHex } from "../../model/cluster";
-import { requireJoinerWrites } from "../health/writes";
+import { requireJoinerWrites } from "../health/joiner-writes";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 

@@ -1,4 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
+import { sha256Hex } from "../../basics/hash";
 import type { HostContext } from "../operation";
 
 const NEW_FILE_MODE = 0o600;
@@ -8,6 +9,10 @@ export interface FileContent {
     readonly path: string;
     /** Undefined if the file does not exist, or should be deleted. */
     readonly content: string | undefined;
+}
+
+export function checksumOf({ content }: FileContent): string | undefined {
+    return content === undefined ? undefined : sha256Hex(content);
 }
 
 /** Writes the file and keeps its mode, or deletes it if `content` is undefined. */

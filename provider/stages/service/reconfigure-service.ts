@@ -9,6 +9,7 @@ import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import { describeMemberHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/rollout/restart";
+import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { RefusedError, ApiError } from "../../basics/errors";
@@ -172,7 +173,7 @@ export async function isRollbackQuorumSafe(
     // With one or two members, there is no quorum without this controller, so any restart interrupts etcd anyway.
     if (host.kind === "worker" || peers.length < 2) return true;
     // If k0s does not respond, this controller is already down, and a restart costs nothing. Its etcd may still vote.
-    const isVoting = (host.progress.writeWatch?.failures.at(-1)?.kind ?? "etcd-down") !== "etcd-down";
+    const isVoting = failsWithRunningEtcd(host.progress.writeWatch);
     if (!isVoting && (await reprobe(host)).status.state !== "responding") return true;
     const facts = cluster && (await bestEffort(readCluster(cluster, {}, commandDeadline())));
     if (facts !== undefined)

@@ -10,6 +10,7 @@ import { settingsOf } from "../../decide/host/applied-inputs";
 import { findDriftedFiles } from "../../decide/host/file-drift";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hashOfChangedInputs, withOrigins } from "../../decide/settings/write-outage";
+import { newWatch } from "../../decide/settings/write-watch";
 import { findMemberByAddress } from "../../model/addresses";
 import { RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -18,13 +19,15 @@ import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { withField } from "../../model/settings/config-fields";
 import { ETCD_QUOTA, etcdQuotaOf, lowersQuotaTooFar } from "../../model/settings/etcd-quota";
 import {
+    type FileChecksum,
     type FinishedChange,
     RESTORE_POINT_PATH,
     type RestorePoint,
     type SavedFile,
 } from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
-import { findRejection } from "../health/writes";
+import { sha256OfInput } from "../files/managed-files";
+import { findExistingFailure } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import {
@@ -37,7 +40,8 @@ import {
     writeHostMarker,
 } from "../record-operation";
 import { commandDeadline } from "../timing";
-import type { FileContent } from "./file-content";
+import { planEnvironment } from "./environment";
+import { checksumOf, type FileContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
 
 /** For all files together. The restore point must stay below the limit of `readFile`. */
@@ -53,7 +57,7 @@ export async function saveRestorePoint(
     if (kind === "worker" || isHealthWaived(operation)) return;
     const files = plan === undefined ? await readChangingFiles(operation, commandDeadline()) : [];
     if (plan === undefined && files.length === 0) return;
-    const tolerated = progress.writeWatch ? progress.writeWatch.point.tolerated : await findRejection(operation);
+    const tolerated = progress.writeWatch ? progress.writeWatch.point.tolerated : await findExistingFailure(operation);
     // After an interrupted run, the host's files are not the ones that worked.
     const earlier = await readRestorePoint(operation);
     const names = [...(plan?.changes ?? []).map(({ name }) => name), ...files.map(({ path }) => path)];
@@ -66,6 +70,7 @@ export async function saveRestorePoint(
         inputsHash: hashOfChangedInputs(inputs),
         ...omitUndefined({ tolerated, settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
         files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
+        written: [...(earlier?.written ?? []), ...(await listWrittenFiles(operation, files, plan))],
         marker: omitUndefined({ applied, flags, environment }),
         peers: listEtcdPeers(operation),
         hadSpaceAlarm: clusterFacts.alarms.some(isSpaceAlarm),
@@ -76,7 +81,30 @@ export async function saveRestorePoint(
     if (plan !== undefined) shareChange(operation, previous, point);
     // The record that precedes the change writes the marker.
     progress.marker.hasRestorePoint = true;
-    progress.writeWatch = { point, isRestored: false, failures: [] };
+    progress.writeWatch = newWatch(point, { isRestored: false });
+}
+
+/** The checksums that the saved files will have after the change. */
+async function listWrittenFiles(
+    operation: HostOperation,
+    files: readonly SavedFile[],
+    plan: ReconfigurePlan | undefined,
+): Promise<FileChecksum[]> {
+    const { target, inputs } = operation;
+    const deadline = commandDeadline();
+    const written: FileChecksum[] = [];
+    for (const { path } of files) {
+        const input = inputs.files[path];
+        written.push({ path, sha256: input && (await sha256OfInput(path, input)) });
+    }
+    const environment = plan?.environment ? await planEnvironment(operation, inputs.environment, deadline) : undefined;
+    const planned = [plan?.config, plan?.unit, ...(environment?.changedFiles ?? [])];
+    for (const { path } of plan?.rollbackFiles ?? []) {
+        const change = planned.find((file) => file?.path === path);
+        // Without a change, an interrupted run has written the file, and this plan's rollback is based on its content.
+        written.push({ path, sha256: change ? checksumOf(change) : await target.sha256(path, deadline) });
+    }
+    return written;
 }
 
 function listEarlierChanges({ peers, inputs }: HostOperation, names: readonly string[]): FinishedChange[] {
@@ -153,7 +181,7 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
         await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
         await target.assets.setOwnerAndMode([file], deadline);
     }
-    progress.writeWatch = { point, isRestored: true, failures: [] };
+    progress.writeWatch = newWatch(point, { isRestored: true });
 }
 
 /** A rollback keeps a raised quota if the database, of `size` bytes, has grown into it. Returns any other file as it is. */
@@ -184,4 +212,10 @@ export async function discardRestorePoint(host: InstallContext): Promise<void> {
     if (currentMarker(host).hasRestorePoint !== true) return;
     await host.target.removeFiles([RESTORE_POINT_PATH], commandDeadline());
     await updateMarker(host, { hasRestorePoint: undefined }, commandDeadline());
+}
+
+/** After a rollback. Unless writes are known to work, the next run needs the restore point. */
+export async function discardRestorePointIfRecovered(host: InstallContext): Promise<void> {
+    const { writeWatch: watch } = host.progress;
+    if (watch?.isRestored === true && watch.verdict.result === "works") await discardRestorePoint(host);
 }

@@ -95,6 +95,8 @@ export const TIMING = {
     systemdRestartDelay: 10,
     /** k0s exits if etcd does not serve within this time, because the member was removed or no quorum exists. */
     etcdStartTimeout: 120,
+    /** k0s exits if its API server is not ready within this time (k0s source). */
+    apiStartTimeout: 120,
     /** From the first start of a cluster until each component exists (fixture `objects-3-controllers-1-worker.json`). */
     bootstrapEtcd: 1,
     bootstrapApi: 8,

@@ -127,6 +127,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             namespace === NODE_LEASE_NAMESPACE && objects.lease ? renewed(objects.lease) : objects.lease,
         leases: async () => [],
         testWrite: async () => undefined,
+        isFillingCaches: async () => false,
         createLease: async () => undefined,
         replaceLease: async () => undefined,
         deleteLease: async () => true,

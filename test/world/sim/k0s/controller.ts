@@ -233,6 +233,13 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
             if (secondsLeft <= 0) return this.unit.crash(ETCD_TIMEOUT_LINE);
             return this.schedule(1, () => this.finishRestart(cluster, memberId, secondsLeft - 1));
         }
+        const { apiStartDelay } = this.host;
+        if (apiStartDelay === 0) return this.restartApi(cluster);
+        if (apiStartDelay < TIMING.apiStartTimeout) return this.schedule(apiStartDelay, () => this.restartApi(cluster));
+        this.schedule(TIMING.apiStartTimeout, () => this.unit.crash("Error: APIServer health-check timed out"));
+    }
+
+    private restartApi(cluster: SimCluster): void {
         this.schedule(TIMING.restartApi, () => this.startApi());
         // The API server writes while it starts, so it does not become ready while etcd has an alarm.
         const respond = (): void => {

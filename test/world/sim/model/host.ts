@@ -85,6 +85,8 @@ export class SimHost {
     losesMemberStatus = false;
     /** If true, etcd does not respond, as after SIGSTOP. */
     etcdHung = false;
+    /** The extra seconds that the API server needs after a restart of k0s. */
+    apiStartDelay = 0;
     /** Maps the name of each script that must fail to its stderr output. */
     readonly failingScripts = new Map<string, string>();
     /**

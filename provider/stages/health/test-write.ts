@@ -1,0 +1,168 @@
+/**
+ * Tests once whether a controller accepts writes. It uses only that controller's SSH connection, because the helper's
+ * API server may still have the old settings. The tests store nothing, so they need no lock.
+ */
+import { connectEtcd } from "../../adapters/etcd/client";
+import { servesTls } from "../../adapters/host/serves-tls";
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
+import type { Kube } from "../../adapters/kube";
+import { openKube, readApiAccess } from "../../adapters/kube/client";
+import { KubeError } from "../../adapters/kube/errors";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline } from "../../basics/deadline";
+import { ApiError, ConnectionError, MkeError } from "../../basics/errors";
+import { isOutOfSpace } from "../../basics/etcd-space";
+import { analyzeK0sLog } from "../../decide/host/k0s-log";
+import { listLoggedExits } from "../../decide/host/processes";
+import type { HostPort } from "../../model/addresses";
+import type { WriteFailureKind } from "../../model/settings/restore-point";
+import type { FailedWrite, Finding, NotStarted } from "../../model/settings/write-watch";
+import type { HostContext } from "../operation";
+
+export type Controller = Pick<HostContext, "target" | "inputs" | "progress" | "log">;
+
+/** Milliseconds for one request. */
+const TIMEOUT = 5000;
+/** About the size of a large Node or Pod. */
+const PADDING = " ".repeat(32 * 1024);
+/** No key has this revision. etcd checks a transaction's size and its quota before the condition. */
+const NEVER = { content: "", revision: "1" };
+const LOG_LINES = 200;
+
+/** etcd also has transient errors whose codes look permanent, such as "raft proposal dropped". */
+const ETCD_REJECTION = /space exceeded|too large|too many operations/;
+const BUSY_STATUSES = [429, 503];
+/** An API server also responds with these until it has loaded its roles and admission plugins. */
+const STARTING_STATUSES = [403, ...BUSY_STATUSES];
+
+type Attempt =
+    | { readonly type: "accepted"; readonly isSlow: boolean }
+    | FailedWrite
+    | Pick<NotStarted, "type" | "kind" | "reason">;
+
+interface TestOptions {
+    /** Clears a NOSPACE alarm that rejects the write. */
+    readonly disarms: boolean;
+    /** The addresses of the controllers to compare with. */
+    readonly unchangedPeers: readonly string[];
+}
+
+/** Tries a write. If that fails, gathers the evidence that the state machine needs. */
+export async function testWrite(controller: Controller, { disarms, unchangedPeers }: TestOptions): Promise<Finding> {
+    const attempt = await tryWrite(controller, { disarms });
+    if (attempt.type === "starting") return inspectStart(controller, attempt);
+    if (attempt.type === "accepted" || !attempt.mayBeOverload) return attempt;
+    return { ...attempt, alsoFailsOn: await findFailingPeer(controller, unchangedPeers) };
+}
+
+/** Writes to the controller's etcd, and then through its API server. */
+export async function tryWrite(controller: Controller, { disarms = false } = {}): Promise<Attempt> {
+    const toEtcd = await attemptWrite(controller, "etcd", () => writeToEtcd(controller, disarms));
+    if (toEtcd.type !== "accepted") return toEtcd;
+    const toApi = await attemptWrite(controller, "api", () => writeToApi(controller));
+    return toApi.type === "accepted" && toEtcd.isSlow ? toEtcd : toApi;
+}
+
+/** `write` returns the duration of its request. `peer` is the address of another controller, if that is the one tested. */
+async function attemptWrite(
+    controller: Controller,
+    server: "etcd" | "api",
+    write: () => Promise<number>,
+    peer?: string,
+): Promise<Attempt> {
+    try {
+        return { type: "accepted", isSlow: (await write()) > TIMEOUT / 2 };
+    } catch (error) {
+        if (!(error instanceof MkeError)) throw error;
+        const kind: WriteFailureKind = `${server}-${isRejection(error) ? "rejects" : "down"}`;
+        const reason = redactComponentMessage(error.details.what, controller.inputs);
+        if (!(await bestEffort(isUp(controller, error, peer)))) return { type: "starting", kind, reason };
+        const isTransient = error instanceof KubeError && error.retryable && !ETCD_REJECTION.test(error.message);
+        return { type: "failed", kind, reason, mayBeOverload: isTransient || !isRejection(error) };
+    }
+}
+
+export function isRejection(error: unknown): boolean {
+    if (!(error instanceof MkeError)) throw error;
+    return error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
+}
+
+async function writeToEtcd({ target, inputs, log }: Controller, disarms: boolean): Promise<number> {
+    const etcd = await connectEtcd(target, inputs.dataDir, Deadline.after(3 * TIMEOUT), { timeout: TIMEOUT });
+    const write = (): Promise<number> => durationOf(() => etcd.compareAndSwap("write-test", PADDING, NEVER));
+    try {
+        return await write();
+    } catch (error) {
+        if (!disarms || !isOutOfSpace(String(error))) throw error;
+        await etcd.clearSpaceAlarms();
+        const duration = await write();
+        log.line("disarmed the NOSPACE alarm that the change had raised", "quiet");
+        return duration;
+    } finally {
+        etcd.close();
+    }
+}
+
+function writeToApi(controller: Controller, peer?: string): Promise<number> {
+    return withApiServer(controller, peer, (kube) => durationOf(() => kube.testWrite()));
+}
+
+async function durationOf(request: () => Promise<unknown>): Promise<number> {
+    const startedAt = performance.now();
+    await request();
+    return performance.now() - startedAt;
+}
+
+/**
+ * Whether the server that caused `error` has finished starting. Both servers open their ports long before they serve,
+ * so a timeout proves nothing without a TLS handshake. k0s starts the API server only once etcd serves.
+ */
+async function isUp(controller: Controller, error: MkeError, peer: string | undefined): Promise<boolean> {
+    if (error instanceof KubeError && STARTING_STATUSES.includes(error.code))
+        return (await bestEffort(withApiServer(controller, peer, (kube) => kube.isFillingCaches()))) !== true;
+    if (error instanceof ApiError) return true;
+    if (error instanceof ConnectionError && error.refused) return false;
+    return withApiServer(controller, peer, (_, server) =>
+        servesTls(controller.target, server, Deadline.after(TIMEOUT)),
+    );
+}
+
+/** Reads the address and the credentials each time, because k0s rewrites them when it starts. */
+async function withApiServer<T>(
+    { target, inputs }: Controller,
+    peer: string | undefined,
+    use: (kube: Kube, server: HostPort) => Promise<T>,
+): Promise<T> {
+    const { credentials, server: local } = await readApiAccess(target, inputs.dataDir, Deadline.after(3 * TIMEOUT));
+    const server = { ...local, host: peer ?? local.host };
+    const kube = openKube(target, credentials, { server, timeout: TIMEOUT });
+    return use(kube, server).finally(() => kube.close());
+}
+
+/** Undefined if any peer works. A peer that is down or unreachable shows nothing about etcd. */
+async function findFailingPeer(controller: Controller, peers: readonly string[]): Promise<string | undefined> {
+    const ask = (peer: string): Promise<Attempt> =>
+        attemptWrite(controller, "api", () => writeToApi(controller, peer), peer);
+    const attempts = await Promise.all(peers.map(ask));
+    if (attempts.some((attempt) => attempt.type === "accepted" && !attempt.isSlow)) return undefined;
+    return peers.find((_, index) => attempts[index]?.type !== "starting");
+}
+
+async function inspectStart(
+    { target, inputs }: Controller,
+    attempt: Pick<NotStarted, "type" | "kind" | "reason">,
+): Promise<Finding> {
+    const deadline = Deadline.after(3 * TIMEOUT);
+    const reading = Promise.all([
+        target.serviceState("controller", deadline),
+        target.journal("controller", LOG_LINES, deadline),
+    ]);
+    const [service, log] = (await bestEffort(reading)) ?? [];
+    if (log === undefined) return { type: "unreachable", reason: attempt.reason };
+    return {
+        ...attempt,
+        hasK0sExited: service?.active === "failed" || service?.sub === "auto-restart",
+        exits: listLoggedExits(log),
+        errors: analyzeK0sLog(log).errors.map((line) => redactComponentMessage(line, inputs)),
+    };
+}
