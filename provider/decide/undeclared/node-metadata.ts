@@ -2,12 +2,13 @@
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import type { LocalSetting } from "../../model/machine/local-settings";
 import { parseJsonObject } from "../../model/raw-object";
+import { MKE_VERSION_LABEL } from "../host/component-versions";
 import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { isControlPlaneTaint, taintId } from "../host/taints";
 
 /** The kubelet, k0s and MKE set these labels whatever an administrator does. */
 const GENERATED_LABELS = [
-    /^mke\/version$/,
+    new RegExp(`^${MKE_VERSION_LABEL}$`),
     /^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/,
     /^node\.kubernetes\.io\/windows-build$/,
 ];
