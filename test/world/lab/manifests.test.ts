@@ -24,6 +24,8 @@ async function write(machine: Machine, file: string, content: string): Promise<v
 }
 
 async function create(stack: string, name: string, kind?: string, metadata: object = {}): Promise<void> {
+    // At its start, kube-controller-manager deletes the Endpoints that have no Service.
+    if (kind === "Endpoints") await kubectl(c1, `create service externalname ${name} --external-name example.test`);
     await kubectl(
         c1,
         `create -f - <<'EOF'\n${manifestOf(name, kind, { labels: { [LABEL]: stack }, ...metadata })}\nEOF`,
