@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { afterEach, it } from "mocha";
 import { assertTranscript } from "../../docs/transcripts";
+import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { Simulation } from "../../world/sim/simulation";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
@@ -52,6 +53,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
             engine.output.length = 0;
             await engine.up(program);
             if (example === "ec2") assertTranscript("config set ami", engine.output);
+            assert.doesNotMatch(engine.output.join("\n"), LOSS_WARNING);
             assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
             assert.deepEqual(
                 cloud.ended.map(({ left }) => left),
@@ -86,6 +88,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         await configure(scene, "new");
         await engine.up(program);
         assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
+        assert.doesNotMatch(engine.output.join("\n"), LOSS_WARNING);
         assert.deepEqual(
             cloud.ended.map(({ left }) => left),
             [[], [], [], [], []],
@@ -121,6 +124,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         await engine.configure(inZones("existing", () => ""));
         await engine.up(program);
         assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
+        assert.doesNotMatch(engine.output.join("\n"), LOSS_WARNING);
         assert.equal(mke.hosts.length, 3);
         assert.deepEqual(
             addresses.filter((address) => JSON.stringify(mke.hosts).includes(address)),
@@ -143,6 +147,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         await configure(scene, "new");
         await engine.up(program);
         assert.deepEqual(voters, [2, 3, 2, 3, 2, 3]);
+        assert.doesNotMatch(engine.output.join("\n"), LOSS_WARNING);
         assert.equal(cloud.ended.length, 3);
         await engine.configure({ "mke:controllerType": "huge" });
         assert.equal((await engine.preview(program))["replace"], 6);

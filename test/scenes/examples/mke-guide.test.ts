@@ -14,6 +14,7 @@ import { type Phase, register } from "../../world/engine/sdk-program";
 import { connectionVia, withSimulation } from "../../world/engine/setup";
 import type { Outcome, Stack, UpOptions } from "../../world/engine/stack";
 import type { Simulation } from "../../world/sim";
+import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { mkectlApply, type SimMke } from "../../world/sim/mke";
 import { ENCRYPTION_CONFIG, PROFILES } from "../../world/support/mkectl";
 import { asProgram } from "../e2e/guide-program";
@@ -172,6 +173,7 @@ class Terminal {
             outcomes.flatMap(({ error }) => error?.message ?? []),
             [],
         );
+        assert.doesNotMatch(output, LOSS_WARNING);
         return output;
     }
 

@@ -6,6 +6,8 @@ import type { SharedInputs } from "./scene-program";
 import { RESOURCES } from "../sim";
 import type { KubeObject } from "../sim/model/store";
 
+/** The warnings about settings or manifests that a replacement would lose. */
+export const LOSS_WARNING = /the program does not declare|manifests differ|no controller's copy/;
 export const EDGE = { "example.com/edge": "true" };
 
 export function editNode({ sim }: Scene, name: string, edit: (node: KubeObject) => void): void {
