@@ -50,6 +50,8 @@ export interface HostFacts {
     readonly publicAddresses?: readonly string[];
     /** The paths of the containerd drop-ins. */
     readonly dropIns?: readonly string[];
+    /** The names of the manifests, such as `platform/shop.yaml`. */
+    readonly manifests?: readonly string[];
     readonly os: {
         readonly id: string;
         readonly idLike: readonly string[];

@@ -62,6 +62,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     environment: "maybe",
     file: "many",
     "drop-in": "many",
+    manifest: "many",
     "router-config-b64": "maybe",
     "router-gateway": "many",
     "router-route": "many",

@@ -76,6 +76,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     const missingSelinuxTools = record.all("selinux-tool-missing");
     const publicAddresses = [...new Set(record.all("public-address"))];
     const dropIns = record.all("drop-in");
+    const manifests = record.all("manifest");
     const processes = record.all("process").map((line) => parseProcess(record, line));
     return deepPrintable({
         address,
@@ -112,6 +113,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...omitUndefined({ podNetwork: parsePodNetwork(record) }),
         files: parseManagedFiles(record),
         ...(dropIns.length > 0 && { dropIns }),
+        ...(manifests.length > 0 && { manifests }),
         k0sctlLock: findActiveK0sctlLock(record),
     });
 }

@@ -15,8 +15,7 @@ import { lookUpService, observeCluster } from "../../stages/health/observe-clust
 import { checkExternalApiAddress } from "./api-servers";
 import type { Session } from "./session";
 import { openMemberHost } from "./member-hosts";
-import { hostContextOf } from "./target";
-import { isAdministratorsManifest, listStackFiles } from "../../stages/manifests/read-manifests";
+import { isAdministratorsManifest } from "../../stages/manifests/read-manifests";
 import { compareStacks } from "../../stages/manifests/stack-warnings";
 import { commandDeadline } from "../../stages/timing";
 
@@ -43,16 +42,10 @@ export async function probeClusterWarnings(
 
 /** Runs once for each cluster, on the first controller that has an administrator's manifest. */
 async function checkManifestCopies(session: Session, facts: Facts): Promise<string[]> {
-    const { run, target, inputs } = session;
+    const { run } = session;
     const { cluster: clusterFacts } = facts;
-    const host = ownHostOf(facts);
-    if (inputs.role === "worker" || host === undefined) return [];
-    const names = await listStackFiles(hostContextOf(target, inputs, host), commandDeadline());
-    if (
-        !names.some(isAdministratorsManifest) ||
-        !isFirstInRun(run, clusterFacts.helperController.clusterId, "manifests")
-    )
-        return [];
+    const hasManifest = ownHostOf(facts)?.manifests?.some(isAdministratorsManifest) === true;
+    if (!hasManifest || !isFirstInRun(run, clusterFacts.helperController.clusterId, "manifests")) return [];
     const hosts = await Promise.all(
         clusterFacts.members.map((member) => openMemberHost(run, { ...session, clusterFacts }, member)),
     );

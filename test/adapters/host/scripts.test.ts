@@ -158,6 +158,18 @@ describeWithBothToolsets("the cleanup and probe scripts", () => {
         assert.deepEqual(publicAddresses, ["203.0.113.1", "a.example.com"]);
     });
 
+    it("list the manifests that k0s applies", () => {
+        const { stdout: said } = runInNamespace(
+            "probe",
+            { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
+            `mkdir -p '/var/lib/k0s/manifests/my apps/sub'; cd '/var/lib/k0s/manifests/my apps'
+            touch a.yaml .b.yaml c.yml sub/d.yaml ../e.yaml; cd /`,
+            ":",
+        );
+        const { manifests } = parseHostProbe(said, "10.0.0.1", "/var/lib/k0s");
+        assert.deepEqual(manifests, ["my apps/a.yaml", "my apps/.b.yaml"]);
+    });
+
     it("report only a hash of the service's environment, and only if the service loads it", () => {
         const reference = "echo EnvironmentFile=-/etc/pulumi-mke/k0s.env";
         for (const [file, isRead] of [

@@ -468,6 +468,13 @@ containerd_drop_ins() {
     done
 }
 
+manifests() {
+    for file in "$DATA_DIR"/manifests/*/*.yaml "$DATA_DIR"/manifests/*/.*.yaml; do
+        case $file in *[[:cntrl:]]*) continue ;; esac
+        [ ! -f "$file" ] || emit manifest "${file#"$DATA_DIR"/manifests/}"
+    done
+}
+
 # A cloud maps public addresses to the host without assigning them to an interface. cloud-init caches them.
 public_addresses() {
     [ -r /run/cloud-init/instance-data.json ] || return 0
@@ -541,6 +548,7 @@ environment "${MARKER%/*}/k0s.env"
 program_files "$MARKER"
 pod_network
 containerd_drop_ins
+manifests
 public_addresses
 k0sctl_lock
 emit end ''

@@ -51,6 +51,7 @@ export const probe: ScriptHandler = (host, args) => {
         "router-route": host.routes,
         "cloud-init": [host.runsCloudInit ? "running" : undefined, host.hasCloudInitFailed ? "failed" : undefined],
         "drop-in": pathsIn(files, "/etc/k0s/containerd.d").filter((path) => path.endsWith(".toml")),
+        manifest: args.body.includes("emit manifest") ? listManifests(host, dataDir) : undefined,
         "public-address": [...cloudMetadata.matchAll(/"public-(?:ipv4|hostname)": "(.+)"/g)].map(([, name]) => name),
         "k0sctl-lock": K0SCTL_LOCK_FILES.map((path) => files.text(path)?.trim()),
         end: "",
@@ -63,6 +64,14 @@ export const probe: ScriptHandler = (host, args) => {
             [values].flat().flatMap((value) => (value === undefined ? [] : [`${key}\t${value}`])),
         );
 };
+
+function listManifests({ files }: SimHost, dataDir: string): string[] {
+    const directory = `${dataDir}/manifests`;
+    return files
+        .list(directory)
+        .flatMap((stack) => files.list(`${directory}/${stack}`).map((name) => `${stack}/${name}`))
+        .filter((name) => name.endsWith(".yaml"));
+}
 
 function machineFacts(host: SimHost, dataDir: string): Facts {
     const { arch = "amd64", cpus, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
