@@ -163,7 +163,7 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
     const { session, facts, plan } = round;
     // Once a failure in this run has blocked "joins", no further controller may join (safety.md 14).
     const failedNode = session.run.failures.findBlockingNode(facts.cluster.helperController.clusterId, "joins");
-    if (failedNode !== undefined && facts.inputs.role !== "worker") {
+    if (failedNode !== undefined && failedNode !== facts.nodeName && facts.inputs.role !== "worker") {
         const advice = `Fix the error of ${failedNode}, then run \`pulumi up\` again.`;
         const refusal = refuse(`the rollout stopped, because ${failedNode} has not completed its join`, []);
         throw toRefusedError({ ...refusal, advice, begun: hasPartialChanges(facts) }, facts.inputs.host);
