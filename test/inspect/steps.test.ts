@@ -12,7 +12,12 @@ const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"],
 /** At the same time as others. */
 const BESIDE = "deleting the EtcdMember";
 /** A removal adds these if the cluster stays, which `inspect` cannot know. */
-const PROTECTIVE = ["waiting for the new nodes' labels", "waiting for starting pods", "checking for losses"];
+const PROTECTIVE = [
+    "waiting for the new nodes' labels",
+    "waiting for starting pods",
+    "comparing the successor's settings",
+    "checking for losses",
+];
 
 describe("the steps of a dry run", function () {
     this.timeout("10m");
