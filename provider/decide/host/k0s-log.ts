@@ -63,6 +63,11 @@ export function analyzeK0sLog(log: string): LogFindings {
     return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle };
 }
 
+/** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
+export function mayLackQuorum(log: string): boolean {
+    return log.includes("Etcd health-check timed out");
+}
+
 interface LogLine {
     readonly message: string;
     /** Set if the line reports an error. */

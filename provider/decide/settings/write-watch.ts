@@ -121,7 +121,9 @@ function judgeStart(watch: WriteWatch, start: NotStarted, streak: FailureStreak)
     const concernsChange =
         start.kind !== "etcd-down" || stopsQuorum(watch) || (isFirstStart(watch) && watch.hasEtcdWorked);
     if (!concernsChange) return leaveToOtherChecks(watch, start, streak);
-    const exited = streak.newExits.map(({ process }) => process);
+    // k0s also exits if the other etcd member is down.
+    const mayWaitForPeer = watch.point.peers.length > 0 && start.mayLackQuorum === true;
+    const exited = streak.newExits.map(({ process }) => process).filter((name) => name !== "k0s" || !mayWaitForPeer);
     const looping = exited.find((name) => exited.filter((other) => other === name).length >= MAX_PROCESS_EXITS);
     const culprit = looping ?? exited.find((name) => name === "k0s");
     if (culprit !== undefined && !watch.isRestored) return outage(`${culprit} does not stay up`, start.errors);

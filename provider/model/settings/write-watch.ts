@@ -21,6 +21,8 @@ export interface NotStarted {
     readonly reason: string;
     /** The service manager reports that k0s has exited. */
     readonly hasK0sExited: boolean;
+    /** k0s has given up waiting for etcd. */
+    readonly mayLackQuorum?: boolean;
     /** The exits in the last lines of k0s's log. Some may precede the change. */
     readonly exits: readonly LoggedExit[];
     /** The last errors in those lines. */

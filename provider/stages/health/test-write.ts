@@ -12,7 +12,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { ApiError, ConnectionError, MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
-import { analyzeK0sLog } from "../../decide/host/k0s-log";
+import { analyzeK0sLog, mayLackQuorum } from "../../decide/host/k0s-log";
 import { listLoggedExits } from "../../decide/host/processes";
 import type { HostPort } from "../../model/addresses";
 import type { WriteFailureKind } from "../../model/settings/restore-point";
@@ -162,6 +162,7 @@ async function inspectStart(
     return {
         ...attempt,
         hasK0sExited: service?.active === "failed" || service?.sub === "auto-restart",
+        mayLackQuorum: mayLackQuorum(log),
         exits: listLoggedExits(log),
         errors: analyzeK0sLog(log).errors.map((line) => redactComponentMessage(line, inputs)),
     };

@@ -1,12 +1,12 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
+import { mayLackQuorum } from "../../decide/host/k0s-log";
 import { redactSecrets } from "../../model/options/secrets";
 import type { InstallContext, Operation } from "../operation";
 
 type StartupContext = InstallContext & Partial<Pick<Operation, "clusterFacts">>;
 
 const JOURNAL_LINES = 20;
-const ETCD_TIMEOUT_PATTERN = /Etcd health-check timed out/;
 
 /**
  * Throws if the k0s service has failed or has restarted `restarts` times, because further waiting is pointless. The
@@ -30,12 +30,10 @@ export async function failIfCrashLooping(
     });
 }
 
-/** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
 function adviceFromJournal(journal: string, { peerAddress, clusterFacts }: StartupContext): string {
     const otherControllers = (clusterFacts?.members ?? [])
         .flatMap(({ peerHosts }) => peerHosts)
         .filter((address) => address !== peerAddress);
-    if (!ETCD_TIMEOUT_PATTERN.test(journal) || otherControllers.length === 0)
-        return "The reason is in the lines above.";
+    if (!mayLackQuorum(journal) || otherControllers.length === 0) return "The reason is in the lines above.";
     return `Its etcd is not serving requests: check that k0s runs on the other controllers (${otherControllers.join(", ")}) and that this host reaches them on port 2380.`;
 }

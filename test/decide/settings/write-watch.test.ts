@@ -84,6 +84,7 @@ const CASES: readonly Case[] = [
     { title: "counts again after a success", periods: [[DENIED, 19], [ACCEPTED, 1], [DENIED, 19]], expected: "unknown, pending" },
     { title: "counts again after a long pause", periods: [[DENIED, 19], ["gap", 60], [DENIED, 19]], expected: "unknown, pending" },
     { title: "acts on an exit of k0s", periods: [[ETCD_STARTS, 3], [K0S_EXITED, 9]], expected: "outage at 4 s" },
+    { title: "does not blame the change if k0s exits for lack of the other etcd member", point: { peers: ["c2"] }, periods: [[ETCD_STARTS, 3], [{ ...withExits(K0S_EXITED, "k0s", "a"), mayLackQuorum: true }, 99]], expected: "unknown, pending" },
     { title: "acts on an exit of k0s that only its log shows", periods: [[ETCD_STARTS, 3], [withExits(ETCD_STARTS, "k0s", "a"), 9]], expected: "outage at 4 s" },
     { title: "acts when k0s gives up on the API server of one of three", point: THREE, periods: [[API_STARTS, 120], [K0S_EXITED, 9]], expected: "outage at 121 s" },
     { title: "acts on a component's second exit", periods: [[ETCD_STARTS, 1], [withExits(ETCD_STARTS, "etcd", "a"), 5], [withExits(ETCD_STARTS, "etcd", "b"), 9]], expected: "outage at 7 s" },
