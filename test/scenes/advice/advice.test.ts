@@ -14,9 +14,12 @@ describe("the advice of a refusal", () => {
 
     it("is tested for every topic", () => {
         // Advice that edits a whole program is followed in a scene of its own.
-        const edits = ["removal/declared-cluster.e2e", "removal/listed-hosts.e2e", "interrupted/abandoned-joins"].map(
-            (name) => readFileSync(join(__dirname, `../${name}.test.js`), "utf8"),
-        );
+        const edits = [
+            "removal/declared-cluster.e2e",
+            "removal/listed-hosts.e2e",
+            "interrupted/abandoned-joins",
+            "replacement/undeclared-settings",
+        ].map((name) => readFileSync(join(__dirname, `../${name}.test.js`), "utf8"));
         const untested = TOPICS.filter(
             (topic) => ![...CASES, ...BOOTSTRAP_CASES, ...ROLLOUT_CASES].some((one) => one.topic === topic),
         ).filter((topic) => !edits.some((text) => text.includes(`#${topic}`)));

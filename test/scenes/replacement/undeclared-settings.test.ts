@@ -136,6 +136,7 @@ async function refuse(scene: Scene, need: Need, hosts: string): Promise<string> 
     assert.match(scene.warnings, /the successor of w1 would not get .*the old node's removal is refused/);
     const errors = await scene.tryUp(workers(hosts));
     assert.match(errors, need.refusal);
+    assert.match(errors, /#undeclared-settings/);
     assert.doesNotMatch(errors, /ACCEPT_DEGRADED/);
     assert.deepEqual([scene.erased, scene.usable], [[], ["w1", "w2", "w3", "w4"]]);
     return errors;
