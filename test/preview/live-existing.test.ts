@@ -188,7 +188,7 @@ describe("the live preview of an update", () => {
         );
         assert.match(
             await scene.preview("c1", { k0sConfig, files: UNKNOWN }),
-            /^c1: live: applies `k0sConfig` to c1 .*not checked: `files`, files that k0s\.yaml refers to/,
+            /^c1: live: applies `k0sConfig` to c1 .*not checked: `files`, manifests, files that k0s\.yaml refers to/,
         );
         scene.newRun();
         assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files: \/etc\/audit\.yaml/);
