@@ -27,7 +27,7 @@ async function assertPassesWithOneRestartEach(lab: Lab, nodes: DesiredNodes, slo
     const before = await countStarts(nodes.controllers);
     await runOn(slow, `${writeFileCommand("/run/delay.sh", DELAY_SCRIPT)} && systemd-run sh /run/delay.sh`);
     const output = await lab.outputDuring(() => lab.up(nodes));
-    assert.match(output, new RegExp(`${slow.name}: waiting for k0s … done after 1\\d\\d`));
+    assert.match(output, new RegExp(`ControllerNode ${slow.name} updating .*waiting for k0s … done after 1\\d\\d`));
     assert.deepEqual(
         await countStarts(nodes.controllers),
         before.map((count) => count + 1),
