@@ -71,7 +71,8 @@ async function check(kind: NodeKind, run: Run, olds: RawObject, programInputs: R
     };
 }
 
-async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
+async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, inputs: RawObject): Promise<DiffResult> {
+    const news = isChecked(run, inputs) ? inputs : load.diff().withAppliedInputs(stored, inputs);
     const olds = await withDueWork(run, id, await withMovedHost(run, stored, news), news);
     const migratedOlds = load.state().readNodeOutputs(olds);
     // Only a refresh and a cascading delete call `diff` without a `check`, and only the latter passes unknown values.
@@ -84,7 +85,7 @@ async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, new
     const revision = run.outputs.controllers.revisionOf(migratedOlds.clusterId);
     const result = load.diff().diff(olds, news, log, review.createExplainer(migratedOlds, news), revision);
     recordInRun(run, { ...migratedOlds });
-    await requireSupportedChange(olds, migratedOlds, news, result);
+    if (!isRefresh) await requireSupportedChange(olds, migratedOlds, news, result);
     recordDiff(kind, run, migratedOlds, news, result);
     await review.afterDiff(kind, migratedOlds, news, result);
     recordDeclaredControllers(kind, run, olds, news, result);

@@ -95,6 +95,17 @@ export function changedInputs(olds: RawObject, news: RawObject): string[] {
     return findChangedProperties(buildComparison(olds, news));
 }
 
+/**
+ * For a `diff` without a `check`, which gets the stored inputs. Pulumi stores a failed update with its previous inputs,
+ * so these may be older than the copy in the outputs. Returns them with the outputs' values, except for unknown ones.
+ */
+export function withAppliedInputs(olds: RawObject, storedInputs: RawObject): RawObject {
+    if (hasNewerSchema(olds)) return storedInputs;
+    const applied: RawObject = { ...migrateOutputs(olds), nodeName: olds["requestedNodeName"] };
+    const outdated = changedInputs(olds, storedInputs).filter((name) => !containsUnknown(storedInputs[name]));
+    return { ...storedInputs, ...Object.fromEntries(outdated.map((name) => [name, applied[name]])) };
+}
+
 /** Whether `update` only has to store these inputs, without contacting any host. */
 export function isStateOnlyChange(changed: readonly string[]): boolean {
     return changed.every((property) => changeEffectOf(property) === "store");

@@ -44,7 +44,7 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
 /**
  * Throws if the node cannot move from its stored k0s version to the target version. `diff` calls this function with the
  * stored outputs (`olds`) and the new inputs (`news`), so an impossible upgrade already fails in the preview. An
- * unchanged target version is not checked, because a refresh also calls `diff` and must not fail.
+ * unchanged target version is not checked, so that it never blocks an unrelated edit.
  */
 export function requireUpgradePath(
     olds: NodeOutputs,

@@ -294,7 +294,8 @@ describe("the offline preview", () => {
         const [{ inputs, outs } = assert.fail()] = (await stateOf(program(lone, null))).values();
         let said = "";
         logInto({ write: (line) => (said += line) });
-        await createNodeProvider("controller", new Run()).diff("id", outs, { ...inputs, role: "controller" });
-        assert.equal(said, "c-10.0.1.1: drift: role changed\n");
+        const provider = createNodeProvider("controller", new Run());
+        const { changes } = await provider.diff("id", outs, { ...inputs, role: "controller" });
+        assert.deepEqual([said, changes], ["", false]);
     });
 });

@@ -135,7 +135,9 @@ describe("the entry of the provider", () => {
         const through = (host: string) =>
             checkedInputs({ cluster: { controllers: [{ host }], id: OBSERVED_OUTPUTS.clusterId } });
         await controller.create(through("10.0.0.1"));
-        await controller.diff("id", storedOutputs(through("10.0.0.2")), through("10.0.0.3"));
+        const [olds, news] = [storedOutputs(through("10.0.0.2")), through("10.0.0.3")];
+        run.program.recordCheck("controller", olds, news, news);
+        await controller.diff("id", olds, news);
         await controller.delete("id", storedOutputs(through("10.0.0.4")));
         const hosts = run.controllers.findLinked(OBSERVED_OUTPUTS.clusterId, ["10.0.0.12"]).map(({ host }) => host);
         assert.deepEqual(hosts.sort(), ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]);

@@ -35,11 +35,9 @@ describe("controllers that this process has heard of", () => {
 
     it("are found for a new host when every host of the program is a new one", async () => {
         const olds = storedOutputs(checkedInputs({ host: "old1", ...through("old2") }));
-        await createNodeProvider("controller", run).diff(
-            "id",
-            olds,
-            checkedInputs({ host: "new1", ...through("new2") }),
-        );
+        const news = checkedInputs({ host: "new1", ...through("new2") });
+        run.program.recordCheck("controller", olds, news, news);
+        await createNodeProvider("controller", run).diff("id", olds, news);
         assert.deepEqual(hosts(undefined, ["new1", "new2"]), ["old1", "old2"]);
     });
 

@@ -20,7 +20,7 @@ interface StoredResource {
     readonly inputs: RawObject;
     readonly outs: RawObject;
     readonly dependsOn: readonly string[];
-    /** The last create or update failed, so the next `up` updates the resource even without a diff. */
+    /** The last create or update failed, so `up` updates the resource even without a diff. A refresh clears this. */
     readonly isUnfinished: boolean;
     /** A delete-first replacement has deleted the resource. The next `up` always replaces it, and a refresh skips it. */
     readonly isPendingReplacement?: boolean;
@@ -197,7 +197,7 @@ export class Stack {
                 const { id, props } = await provider.read(stored.id, stored.outs);
                 const isGone = id === undefined || props === undefined;
                 if (isGone || (await provider.diff(id, props, stored.inputs)).changes) command.drifted.push(node);
-                return isGone ? undefined : { ...stored, id, outs: props };
+                return isGone ? undefined : { ...stored, id, outs: props, isUnfinished: false };
             });
         const existing = this.resources().filter(
             ([name, stored]) => stored.isPendingReplacement !== true && command.isTargeted(name),
@@ -383,8 +383,11 @@ export class Stack {
         } catch (thrown) {
             error = thrown as Error;
             const { id, properties } = thrown as { readonly id?: string; readonly properties?: RawObject };
-            if (goal !== undefined && id !== undefined && properties !== undefined)
-                after = { ...goal, id, outs: withoutSecretMarks(properties), isUnfinished: true };
+            if (goal !== undefined && id !== undefined && properties !== undefined) {
+                // A failed update keeps its previous inputs, whatever its outputs are.
+                const { inputs } = method === "update" && before !== undefined ? before : goal;
+                after = { ...goal, inputs, id, outs: withoutSecretMarks(properties), isUnfinished: true };
+            }
         }
         // A provider that outlives its engine cannot store a result, and receives no further call.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
