@@ -102,12 +102,7 @@ export async function surveyStacks(
         if (!readers.has(sha256))
             readers.set(sha256, async () => (source === undefined ? Buffer.from(content) : readFile(source)));
     }
-    const contents = new Map<string, Buffer>();
-    const contentOf = async (sha256: string): Promise<Buffer> => {
-        const content = contents.get(sha256) ?? (await readers.get(sha256)?.()) ?? Buffer.alloc(0);
-        contents.set(sha256, content);
-        return content;
-    };
+    const contentOf = cacheContents(readers);
     const isDeclaredElsewhere = (name: string): boolean =>
         // An unreachable controller must not keep its successor from dropping a manifest.
         (isIncomplete && !isJoin) ||
@@ -140,6 +135,19 @@ export async function surveyStacks(
         if (plan !== undefined) stacks.push({ name: stack, facts, plan });
     }
     return { own, others, stacks, contentOf, isIncomplete };
+}
+
+/** Throws for an unknown checksum: k0s would take empty content as the order to delete the manifest's objects. */
+export function cacheContents(readers: ReadonlyMap<string, () => Promise<Buffer>>): Survey["contentOf"] {
+    const contents = new Map<string, Buffer>();
+    return async (sha256) => {
+        const read = readers.get(sha256);
+        if (read === undefined)
+            throw new Error(`no controller and no input has a manifest with the checksum "${sha256}"`);
+        const content = contents.get(sha256) ?? (await read());
+        contents.set(sha256, content);
+        return content;
+    };
 }
 
 async function parseFiles(
