@@ -40,8 +40,10 @@ export class FailureLog {
         this.entries.push({ owner: node.owner, clusterId, links: this.program.resourceOf(node)?.links, ...effect });
     }
 
-    /** The name of the first node whose failure blocks `activity` in this cluster, if any. */
-    findBlockingNode(clusterId: string | undefined, activity: BlockedActivity): string | undefined {
-        return this.entries.find((entry) => entry.clusterId === clusterId && entry.blocks === activity)?.name;
+    /** The name of the first node, other than `ownName`, whose failure blocks `activity` in this cluster, if any. */
+    findBlockingNode(clusterId: string | undefined, activity: BlockedActivity, ownName?: string): string | undefined {
+        return this.entries.find(
+            (entry) => entry.clusterId === clusterId && entry.blocks === activity && entry.name !== ownName,
+        )?.name;
     }
 }

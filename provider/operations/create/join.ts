@@ -162,8 +162,9 @@ async function requireHostCanJoin({ prefetch }: JoinOptions, round: ReconcileRou
 async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
     // Once a failure in this run has blocked "joins", no further controller may join (safety.md 14).
-    const failedNode = session.run.failures.findBlockingNode(facts.cluster.helperController.clusterId, "joins");
-    if (failedNode !== undefined && failedNode !== facts.nodeName && facts.inputs.role !== "worker") {
+    const { clusterId } = facts.cluster.helperController;
+    const failedNode = session.run.failures.findBlockingNode(clusterId, "joins", facts.nodeName);
+    if (failedNode !== undefined && facts.inputs.role !== "worker") {
         const advice = `Fix the error of ${failedNode}, then run \`pulumi up\` again.`;
         const refusal = refuse(`the rollout stopped, because ${failedNode} has not completed its join`, []);
         throw toRefusedError({ ...refusal, advice, begun: hasPartialChanges(facts) }, facts.inputs.host);
