@@ -1,5 +1,6 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
 
 /** What is still known about a controller that has left etcd. */
 export interface DepartedController {
@@ -43,6 +44,11 @@ export function findHeldElectionLeases<Lease extends { readonly name: string; re
         .filter(({ name, holder }) => controllerLeases.includes(name) && holder !== "")
         .map(({ holder }) => holder);
     return leases.filter(({ name, holder }) => holders.includes(holder) && !controllerLeases.includes(name));
+}
+
+/** `holder` is that of `LEADER_LEASE`. k0s identifies itself there by its invocation ID. */
+export function isK0sLeader({ status }: Pick<HostFacts, "status">, holder: string | undefined): boolean {
+    return status.state === "responding" && holder !== "" && status.invocationId === holder;
 }
 
 export function controllerLeaseName(name: string): string {

@@ -11,7 +11,7 @@ import {
     pinnedAddressWarning,
     settingsWithAddress,
 } from "../../decide/api-access/pinned-address";
-import { findHeldElectionLeases, controllerLeaseName } from "../../decide/dead-nodes/controller-lease";
+import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
 import { LEADER_LEASE } from "../../decide/settings/cluster-checks";
 import { matchesTerms } from "../../decide/workloads/volumes";
 import type { Member } from "../../model/cluster";
@@ -74,8 +74,9 @@ export async function checkPinnedAddress(
         const staying = host && (await openStayingControllers(operation, member));
         if (!host || !staying || !(await isCorrectedOn(staying, host))) return { what, advice: REPOINT_ADVICE };
         if (clusterFacts.members.length > staying.length + 1) return { what, advice: ORDER_ADVICE };
+        const lease = await cluster.kube.lease(NODE_LEASE_NAMESPACE, LEADER_LEASE);
         // A controller that stays has already applied its configuration, so that is not where the address comes from.
-        if (!(await isK0sLeader(operation))) return { what, advice: REPOINT_ADVICE };
+        if (!isK0sLeader(host.hostFacts, lease?.holder)) return { what, advice: REPOINT_ADVICE };
         lateCorrection = `${what}, which loses the API until the next k0s leader has applied the corrected \`k0sConfig\``;
         return undefined;
     });
@@ -91,9 +92,4 @@ async function isCorrectedOn(staying: readonly HostContext[], leaving: HostOpera
     );
     const addresses = [leaving.inputs.host, leaving.peerAddress];
     return others.every(({ config }) => findCorrectedSettings(addresses, own?.config, config).length > 0);
-}
-
-async function isK0sLeader({ cluster, nodeName }: Operation): Promise<boolean> {
-    const leases = await cluster.kube.leases(NODE_LEASE_NAMESPACE);
-    return findHeldElectionLeases([controllerLeaseName(nodeName)], leases).some(({ name }) => name === LEADER_LEASE);
 }

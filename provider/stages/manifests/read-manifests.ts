@@ -2,6 +2,7 @@
 import { buffer } from "node:stream/consumers";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
+import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
 import type { Checksums, StackCopy, StackFile } from "../../decide/manifests/plan-stack";
 import {
     COPY_RECORD_NAME,
@@ -84,10 +85,9 @@ export function copyOf(
     leaderId?: string,
 ): StackCopy | undefined {
     if (!stacks.includes(stack)) return undefined;
-    const { status } = host.hostFacts;
     return {
         address: host.target.address,
-        isLeader: status.state === "responding" && status.invocationId === leaderId,
+        isLeader: isK0sLeader(host.hostFacts, leaderId),
         files: Object.fromEntries(Object.entries(files).filter(([name]) => stackOf(name) === stack)),
     };
 }
