@@ -31,6 +31,7 @@ import {
     previousBundlePath,
     retiredBundlePath,
 } from "../../model/machine/image-bundles";
+import { isRecordedAs } from "../../model/machine/recorded-files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/versions/k0s-version";
 import type { InstallContext } from "../operation";
@@ -282,11 +283,7 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
 /** True if pulumi-mke wrote the file, and the probe found the content that the marker records. */
 export function isUnchangedSinceWritten(operation: InstallContext, path: string): boolean {
     const checksum = operation.hostFacts.files?.[path]?.sum;
-    return isManagedFile(operation, path) && checksum !== undefined && isRecordedAs(operation, path, checksum);
-}
-
-function isRecordedAs(operation: InstallContext, path: string, sha256: string): boolean {
-    return recordedFiles(operation)[path]?.startsWith(`${sha256} `) === true;
+    return isManagedFile(operation, path) && isRecordedAs(recordedFiles(operation), path, checksum);
 }
 
 async function toDesiredFile(path: string, file: HostFile): Promise<DesiredFile> {
@@ -345,14 +342,14 @@ async function findCopyOfBundle(
 ): Promise<Pick<FileFacts, "path" | "sizeAndMtime"> | undefined> {
     const nextPath = nextBundlePath(path);
     // The node is drained by now, so do not hash a bundle again that the probe has found unchanged.
-    if (isRecordedAs(operation, nextPath, sha256) && isUnchangedSinceWritten(operation, nextPath))
+    if (isRecordedAs(recordedFiles(operation), nextPath, sha256) && isUnchangedSinceWritten(operation, nextPath))
         return { path: nextPath, sizeAndMtime: recordedFiles(operation)[nextPath]?.slice(sha256.length + 1) };
     const previousPath = previousBundlePath(path);
     const keptPaths = [nextPath, previousPath, retiredBundlePath(path), retiredBundlePath(previousPath)];
     const copies = await operation.target.assets.statFiles(
         [
             prefetchedBundlePath(path, operation.inputs),
-            ...keptPaths.filter((kept) => isRecordedAs(operation, kept, sha256)),
+            ...keptPaths.filter((kept) => isRecordedAs(recordedFiles(operation), kept, sha256)),
         ],
         deadline,
     );

@@ -11,6 +11,7 @@ import {
     manifestsDirectory,
     stackOf,
 } from "../../model/machine/manifest-files";
+import { isRecordedAs } from "../../model/machine/recorded-files";
 import { desiredSha256 } from "../../model/options/files";
 import { parseJsonObject, stringify } from "../../model/raw-object";
 import type { HostContext, MemberHost } from "../operation";
@@ -72,7 +73,7 @@ export async function readManifests(
 }
 
 function originOf(host: MemberHost, path: string, sha256: string, isCopy: boolean): StackFile["origin"] {
-    const isWritten = currentMarker(host).files?.[path]?.startsWith(sha256) === true;
+    const isWritten = isRecordedAs(currentMarker(host).files, path, sha256);
     if (isWritten || desiredSha256(host.previousFiles?.[path]) === sha256)
         return host.programFiles === undefined || path in host.programFiles ? "declared" : "dropped";
     return isCopy ? "copy" : "administrator";

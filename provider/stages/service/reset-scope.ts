@@ -18,6 +18,7 @@ import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { k0sUnitOf } from "../../decide/identity/scenario";
 import { lastFlagValue } from "../../model/machine/flags";
 import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
+import { isRecordedAs } from "../../model/machine/recorded-files";
 import type { FileReference } from "../../model/host";
 import { findFileReferences } from "../files/referenced-files";
 import type { HostContext } from "../operation";
@@ -58,12 +59,10 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
 /** The files in k0s's stacks that neither k0s nor the `files` input can create again. */
 async function listUndeclaredManifests(machine: HostContext, deadline: Deadline): Promise<string[]> {
     const names = (await listStackFiles(machine, deadline)).filter((name) => !isGeneratedByK0s(name));
-    const { files = {} } = currentMarker(machine);
-    const isAsWritten = (path: string): boolean =>
-        files[path]?.split(" ")[0] === (machine.hostFacts.files?.[path]?.sum ?? "");
+    const { files } = currentMarker(machine);
     return names
         .map((name) => `${manifestsDirectory(machine.inputs.dataDir)}/${name}`)
-        .filter((path) => !isAsWritten(path));
+        .filter((path) => !isRecordedAs(files, path, machine.hostFacts.files?.[path]?.sum));
 }
 
 /**
