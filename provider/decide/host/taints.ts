@@ -87,6 +87,11 @@ export function taintId({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
 }
 
+/** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
+export function keepsPodsOff({ key, effect }: NodeTaint): boolean {
+    return effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/");
+}
+
 export function hasNoTaints({ installFlags }: Pick<NodeSettings, "installFlags">): boolean {
     return isFlagEnabled(installFlags, "--no-taints");
 }

@@ -11,7 +11,7 @@ import { isOlder } from "../../model/versions/k0s-version";
 import type { RemainingMaintenance } from "../../model/rollout/maintenance";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
-import { taintId } from "../host/taints";
+import { keepsPodsOff, taintId } from "../host/taints";
 import type { Problem } from "../health/cluster-health";
 import { hasWorkingKubelet } from "../health/readiness";
 import { refuseRestartIfRenamed } from "../identity/renamed-host";
@@ -163,11 +163,9 @@ function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
 function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
     const currentNode = findNodeByName(nodes, nodeName);
     if (currentNode === undefined) return false;
-    // `node.kubernetes.io/` taints are temporary. The pods presumably tolerate the taints of their current Node.
-    const isTolerated = ({ key, effect }: NodeTaint): boolean =>
-        effect === "PreferNoSchedule" ||
-        key.startsWith("node.kubernetes.io/") ||
-        currentNode.taints.some((taint) => taint.key === key);
+    // The pods presumably tolerate the taints of their current Node.
+    const isTolerated = (taint: NodeTaint): boolean =>
+        !keepsPodsOff(taint) || currentNode.taints.some(({ key }) => key === taint.key);
     // Ignore the cordon and the taint of pulumi-mke's own drain, which are temporary.
     const acceptsPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
         (!unschedulable || CORDON_ANNOTATION in annotations) &&

@@ -3,6 +3,7 @@ import type { NodeObject } from "../../model/cluster";
 import { matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
 import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
 import { tolerates } from "../../model/checks/system-pods";
+import { keepsPodsOff } from "../host/taints";
 
 /** Topology keys that name a place with many Nodes, such as `topology.ebs.csi.aws.com/zone`. */
 const SHARED_TOPOLOGY_KEY = /(zone|region|location|datacenter|rack)$/i;
@@ -148,15 +149,12 @@ export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | und
     return pod.state === "ready" || !volume.isLocal || volume.nodeSelectorTerms.length === 0;
 }
 
-/** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
+/** Counts more taints than `lastingTaints`: a Node that an autoscaler is about to delete takes no pod now. */
 export function areTaintsTolerated(
     { taints }: Pick<NodeObject, "taints">,
     pod?: Pick<WorkloadPod, "tolerations">,
 ): boolean {
-    const lastingTaints = taints.filter(
-        ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
-    );
-    return pod === undefined || lastingTaints.every((taint) => tolerates(pod.tolerations, taint));
+    return pod === undefined || taints.filter(keepsPodsOff).every((taint) => tolerates(pod.tolerations, taint));
 }
 
 /**
