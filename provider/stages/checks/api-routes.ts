@@ -54,13 +54,23 @@ export const requireRoute = stage(
     { retriesApi: true },
 );
 
-/** Connects to the controllers that remain after the whole run. Undefined unless it reaches all of them. */
+/**
+ * Connects to the controllers that remain after the whole run. Undefined unless it reaches all of them. A caller
+ * that polls passes the same `opened` each time, so that no controller is probed twice.
+ */
 export async function openStayingControllers(
     { clusterFacts, departures, inputs, peers }: Operation,
     leaving: Member,
+    opened = new Map<bigint, HostContext | undefined>(),
 ): Promise<HostContext[] | undefined> {
     const ids = remainingMemberIds(clusterFacts, leaving.id, inputs.owner, departures());
     const members = clusterFacts.members.filter(({ id }) => ids.includes(id));
-    const staying = await Promise.all(members.map((member) => peers.openMember(member)));
+    const staying = await Promise.all(
+        members.map(async (member) => {
+            const host = opened.get(member.id) ?? (await peers.openMember(member));
+            opened.set(member.id, host);
+            return host;
+        }),
+    );
     return staying.length > 0 && staying.every((host) => host !== undefined) ? staying : undefined;
 }

@@ -64,6 +64,7 @@ export async function checkPinnedAddress(
     const { cluster, clusterFacts, handover, inputs, log, peerAddress } = operation;
     if (!mayStayForRoute(inputs, member, handover)) return warnOfPinnedAddress(operation);
     let lateCorrection: string | undefined;
+    const opened = new Map<bigint, HostContext | undefined>();
     const hasWarned = await requireRoute(operation, async (): Promise<LostRoute | undefined> => {
         const live = (await cluster.kube.system.daemonSets()).filter(({ nodeSelectorTerms }) =>
             clusterFacts.nodes.some((node) => matchesTerms(node, nodeSelectorTerms)),
@@ -71,7 +72,7 @@ export async function checkPinnedAddress(
         const users = daemonSetsWithAddress([inputs.host, peerAddress], live);
         if (users.length === 0) return undefined;
         const what = `the address of ${inputs.host} is the only API endpoint of ${shortList(users)}`;
-        const staying = host && (await openStayingControllers(operation, member));
+        const staying = host && (await openStayingControllers(operation, member, opened));
         if (!host || !staying || !(await isCorrectedOn(staying, host))) return { what, advice: REPOINT_ADVICE };
         if (clusterFacts.members.length > staying.length + 1) return { what, advice: ORDER_ADVICE };
         const lease = await cluster.kube.lease(NODE_LEASE_NAMESPACE, LEADER_LEASE);

@@ -42,7 +42,7 @@ import { parentDirectories, isManagedFile } from "./copy-files";
 import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
 import { hostRefusal } from "../refusal";
 import { manifestNameOf } from "../../model/machine/manifest-files";
-import { findWritePermission, keepCopies, type WritePermission } from "./replaceable-files";
+import { findWritePermissions, keepCopies, type WritePermission } from "./replaceable-files";
 
 const CHECK_STAGE = "checking files";
 const COPY_STAGE = "copying files";
@@ -256,8 +256,10 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     const factsByPath = new Map((await target.assets.statFiles(paths, deadline)).map((facts) => [facts.path, facts]));
     const hasDesiredContent = ({ path, sha256 }: DesiredFile): boolean => factsByPath.get(path)?.sha256 === sha256;
     const differingFiles = filesToInspect.filter((file) => !hasDesiredContent(file));
-    const permissions = await Promise.all(
-        differingFiles.map(({ path }) => findWritePermission(operation, factsByPath.get(path), deadline)),
+    const permissions = await findWritePermissions(
+        operation,
+        differingFiles.map(({ path }) => factsByPath.get(path)),
+        deadline,
     );
     const pathsWith = (permission: WritePermission): string[] =>
         differingFiles.filter((_, index) => permissions[index] === permission).map(({ path }) => path);

@@ -5,12 +5,11 @@ import { shortList } from "../../basics/text";
 import { listDifferences, type StackCopy } from "../../decide/manifests/plan-stack";
 import { stackOf } from "../../model/machine/manifest-files";
 import type { MemberHost } from "../operation";
-import { copyOf, isAdministratorsManifest, listStackFiles, readManifests } from "./read-manifests";
+import { copyOf, isAdministratorsManifest, readManifests } from "./read-manifests";
 
 /** A controller without a stack's directory deletes nothing, so it is not compared. */
 export async function compareStacks(hosts: readonly MemberHost[], deadline: Deadline): Promise<string[]> {
-    const listed = await Promise.all(hosts.map((host) => listStackFiles(host, deadline)));
-    const names = listed.flat().filter(isAdministratorsManifest);
+    const names = hosts.flatMap(({ hostFacts }) => hostFacts.manifests ?? []).filter(isAdministratorsManifest);
     if (names.length === 0) return [];
     const manifests = await Promise.all(hosts.map((host) => readManifests(host, names, deadline)));
     return [...new Set(names.map(stackOf))].flatMap((stack) => {
