@@ -6,11 +6,17 @@ import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";
 import { isFirstInRun } from "./once";
 import type { Run } from "./run";
 
+const STORED_ADVICE = "If that has been repaired, `pulumi up --refresh` ends this warning.";
+
 export function printDrift(run: Run, outs: NodeOutputs): void {
     const log = rowLog(diagnosticRowOf(outs), "info");
     const isNew = (list: string, message: string): boolean =>
         isFirstInRun(run, isClusterDrift(message) ? outs.clusterId : outs.token, list, message);
     const drift = outs.drift.filter(({ message }) => isNew("drift", message));
     if (drift.length > 0) log.line(`drift: ${summarizeDrift(drift)}`, "quiet");
-    for (const message of outs.reported ?? []) if (isNew("reported", message)) log.warn(reportedSentence(message));
+    // A refresh does not declare the resource. Any other command may repeat what an old refresh has stored.
+    const isFresh = run.program.resourceOf(outs) === undefined;
+    for (const message of outs.reported ?? [])
+        if (isNew("reported", message))
+            log.warn(reportedSentence(isFresh ? message : `${message.replace(/\.$/, "")}. ${STORED_ADVICE}`));
 }

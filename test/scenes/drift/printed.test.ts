@@ -3,6 +3,7 @@ import { advisedOverride, describeScenes } from "../../world/engine/describe-sce
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
+import { runningVersion } from "../../world/support/upgrade";
 import { addUnmanagedController } from "./manual-edits";
 
 const START = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
@@ -57,6 +58,22 @@ describeScenes("the drift that a command prints", __filename, [
             assert.match(storedDrift(scene).join(), /^c1: not repaired by up: the API server of c1 /);
             c1.clearFirewall();
             assert.deepEqual([await scene.refresh({ expectNoChanges: true }), storedDrift(scene)], ["", []]);
+        },
+    },
+    {
+        title: "the warning of drift that an administrator has repaired names the command that ends it",
+        start: START,
+        async play(scene) {
+            const c2 = scene.sim.getHost("c2");
+            installK0sBinary(c2.files, "v1.36.4+k0s.0");
+            await scene.up({}, { refresh: true });
+            assert.doesNotMatch(scene.warnings, /ends this warning/);
+            installK0sBinary(c2.files, runningVersion(c2));
+            await scene.up();
+            assertPrintedOnce(scene, /^c2: warning: not repaired by up: .* `pulumi up --refresh` ends this warning/);
+            await scene.up({}, { refresh: true });
+            await scene.up();
+            assert.doesNotMatch(scene.warnings, /not repaired by up/);
         },
     },
     {
