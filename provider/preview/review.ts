@@ -21,8 +21,6 @@ import { isLivePreviewEnabled, previewsLive } from "../model/program/preview-mod
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
 import type { NodeIntent } from "../model/program/intent";
-import { DEPARTING_INPUT } from "../model/program/hidden-inputs";
-import { MANIFEST_INPUT } from "../model/program/manifest";
 import { parseOwner } from "../model/program/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
 import { resourceKeyOf, parseResourceId } from "../run/program";
@@ -58,6 +56,7 @@ import { directoryWarnings, reviewSettings } from "./settings";
 import { optionsOf } from "../model/options/defaults";
 import { repairImpactOf } from "../model/drift";
 import { permits } from "../model/rollout/impact";
+import { BatchNotes } from "./batch-notes";
 import { RedirectReview } from "./redirects";
 
 const CASCADE_ORDER: ReplacementOrder = { deletesFirst: true, isCertain: true };
@@ -73,6 +72,7 @@ export function reviewOf(run: Run): ChangeReview {
 class ChangeReview {
     private readonly hostListReview: HostListReview;
     private readonly redirects: RedirectReview;
+    private readonly batchNotes = new BatchNotes();
     /** The keys (`resourceKeyOf`) of the resources whose `check` has run. */
     private readonly reviewedResources = new Set<string>();
     /** The nodes that are deleted in a cascade, by resource key. */
@@ -120,8 +120,7 @@ class ChangeReview {
 
     /** The hidden inputs that let the next preview find what this run fails to delete. */
     notesForLaterRuns(inputs: RawObject): RawObject {
-        const departing = MANIFEST_INPUT in inputs ? this.hostListReview.unlistedOwners : [];
-        return departing.length > 0 ? { [DEPARTING_INPUT]: departing } : {};
+        return this.batchNotes.noteOn(inputs, this.hostListReview.unlistedOwners);
     }
 
     /** Not an error, because the stored inputs that Pulumi passes back under `ignoreChanges` have both values too. */

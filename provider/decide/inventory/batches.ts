@@ -10,13 +10,23 @@ export type Batch = ReadonlySet<string>;
 
 /** Manifests that share a node are versions of one batch from different runs. */
 export function listBatches(stored: readonly StoredNode[]): Batch[] {
-    const versions = new Map(stored.map((node) => [[node.manifest, node.departing].join(), node]));
+    const nodes = stored.map((node) => ({ ...node, departing: listDropped(node, stored) }));
+    const versions = new Map(nodes.map((node) => [[node.manifest, node.departing].join(), node]));
     let batches: Batch[] = [];
-    for (const { manifest, departing = [] } of versions.values()) {
+    for (const { manifest, departing } of versions.values()) {
         const owners = [...parseManifest(manifest).flatMap(ownersOf), ...departing];
         const earlier = batches.filter((batch) => owners.some((owner) => batch.has(owner)));
         const merged = new Set([...owners, ...earlier.flatMap((batch) => [...batch])]);
         if (merged.size > 0) batches = [...batches.filter((batch) => !earlier.includes(batch)), merged];
     }
     return batches;
+}
+
+/** The nodes that the carrier's batch has dropped, without those that the same run went on to declare in another batch. */
+function listDropped({ owner, departing = [] }: StoredNode, stored: readonly StoredNode[]): readonly string[] {
+    if (departing.length === 0) return departing;
+    const moved = stored
+        .filter(({ apartFrom = [] }) => apartFrom.includes(owner))
+        .flatMap(({ manifest }) => parseManifest(manifest).flatMap(ownersOf));
+    return departing.filter((other) => !moved.includes(other));
 }

@@ -1,5 +1,5 @@
 /** The nodes in a stack's state. */
-import { DEPARTING_INPUT, TOKEN_INPUT } from "../../model/program/hidden-inputs";
+import { APART_INPUT, DEPARTING_INPUT, TOKEN_INPUT } from "../../model/program/hidden-inputs";
 import type { NodeKind } from "../../model/inputs";
 import { MANIFEST_INPUT } from "../../model/program/manifest";
 import { asArray, asNonEmptyString, asString, type RawObject } from "../../model/raw-object";
@@ -21,6 +21,8 @@ export interface StoredNode {
     readonly manifest?: string | undefined;
     /** The owners of the nodes that this run had dropped. */
     readonly departing?: readonly string[];
+    /** The owners of the nodes whose `departing` wrongly lists nodes of `manifest`. */
+    readonly apartFrom?: readonly string[];
     /** Undefined if the node is known only from a manifest. */
     readonly resource?: StoredResource;
 }
@@ -55,6 +57,7 @@ function toStoredNode(resource: StoredResource, values: RawObject): StoredNode |
         token: asString(values["token"]),
         manifest: asString(resource.inputs[MANIFEST_INPUT]),
         departing: asArray(resource.inputs[DEPARTING_INPUT]).map(String),
+        apartFrom: asArray(resource.inputs[APART_INPUT]).map(String),
         resource,
     };
 }

@@ -20,7 +20,19 @@ export function pendingTokenOf(olds: RawObject, phase: unknown): RawObject {
 /** The owners of the stored nodes that the program had dropped. It links them to the manifest beside it. */
 export const DEPARTING_INPUT = "__departing";
 
-export const HIDDEN_INPUTS: readonly string[] = [MANIFEST_INPUT, CASCADE_LIMIT_INPUT, TOKEN_INPUT, DEPARTING_INPUT];
+/**
+ * The owners of the nodes whose `DEPARTING_INPUT` is wrong about the manifest beside it: Pulumi had checked them before
+ * this manifest arrived, as when a declaration moves behind an `await`.
+ */
+export const APART_INPUT = "__apart";
+
+export const HIDDEN_INPUTS: readonly string[] = [
+    MANIFEST_INPUT,
+    CASCADE_LIMIT_INPUT,
+    TOKEN_INPUT,
+    DEPARTING_INPUT,
+    APART_INPUT,
+];
 
 export function withoutHiddenInputs(inputs: RawObject): RawObject {
     return Object.fromEntries(Object.entries(inputs).filter(([name]) => !HIDDEN_INPUTS.includes(name)));

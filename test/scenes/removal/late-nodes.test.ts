@@ -5,13 +5,19 @@ import { registerProgram } from "../../world/engine/scene-program";
 
 const START = { plain: true, cp: "c1", role: "controller+worker", pools: { pool: "w1" } } as const;
 
-/** Runs a program that declares the worker w3 only after its other nodes are done. Returns the errors. */
-async function upWithLateWorker({ sim, stack }: Scene, pool: string): Promise<string> {
+/** A program that declares the worker w3 only after its other nodes are done. */
+async function programWithLateWorker({ sim, stack }: Scene, pool: string) {
     const first = await registerProgram(sim, stack, { ...START, plane: { role: START.role }, pools: { pool } });
     const cluster = { controllers: [sim.getHost("c1").address] };
     const second = await registerProgram(sim, stack, { ...START, cp: "", pools: { pool: "w3" }, plane: { cluster } });
     const dependencies = new Map([["w3", [...first.program.keys()]]]);
-    const outcomes = await stack.up(new Map([...first.program, ...second.program]), { dependencies });
+    return { program: new Map([...first.program, ...second.program]), dependencies };
+}
+
+/** Returns the errors. */
+async function upWithLateWorker(scene: Scene, pool: string): Promise<string> {
+    const { program, dependencies } = await programWithLateWorker(scene, pool);
+    const outcomes = await scene.stack.up(program, { dependencies });
     return outcomes.flatMap(({ error }) => error?.message ?? []).join("\n");
 }
 
@@ -28,6 +34,19 @@ describeScenes("a worker that is declared after an await", __filename, [
             // Without the whole late part, w3 is undecided until Pulumi deletes it.
             assert.match(await scene.tryUp({ pools: { pool: "w1 w2" } }), /maxNotReadyWorkers: 1/);
             await scene.up({ pools: { pool: "w1 w2" } }, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: host.address } });
+        },
+    },
+    {
+        title: "is named as erased by no later run than the one that moves it there",
+        start: { ...START, pools: { pool: "w1 w3" } },
+        async play(scene) {
+            assert.equal(await upWithLateWorker(scene, "w1"), "");
+            const { program, dependencies } = await programWithLateWorker(scene, "w1");
+            for (const run of ["second", "third"]) {
+                const errors = await scene.runCommand((options) => scene.stack.up(program, options), { dependencies });
+                assert.equal(errors, "");
+                assert.doesNotMatch(scene.log.join("\n"), /ERASED/, `the ${run} run`);
+            }
         },
     },
 ]);
