@@ -17,6 +17,13 @@ const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
  */
 const SANDBOX_NOISE = /^Failed to create sandbox for pod "[^"]*": (rpc error: code = \w+ desc = )?| "[0-9a-f]{64}"/g;
 const BUNDLE_MESSAGE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
+/** What k0s itself prints before it exits. OpenRC reports the exit in no other way. */
+export const FATAL_LINE = /^Error: /;
+/** The processes that k0s waits for when it starts, by their names in a `FATAL_LINE`. */
+const AWAITED_PROCESSES: readonly (readonly [RegExp, string])[] = [
+    [/\bAPIServer\b/, "kube-apiserver"],
+    [/\bEtcd\b/, "etcd"],
+];
 
 export interface LoggedFault extends PodFault {
     /** The whole line. It has a timestamp, so it differs if the fault occurs again. */
@@ -61,6 +68,25 @@ export function analyzeK0sLog(log: string): LogFindings {
         }
     }
     return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle };
+}
+
+/** The last errors of these processes, each of which k0s supervises. */
+export function listComponentErrors(log: string, components: readonly string[]): readonly string[] {
+    const lines = log.split("\n").filter((line) => components.some((name) => line.includes(`component=${name}`)));
+    return analyzeK0sLog(lines.join("\n")).errors;
+}
+
+/**
+ * The errors that explain why k0s does not start: those of the process that it has given up on, and then its own last
+ * words. The log's last lines are usually those of the next attempt.
+ */
+export function quoteStartErrors(log: string): readonly string[] {
+    const fatal = log.split("\n").findLast((line) => FATAL_LINE.test(line));
+    const [, component] = AWAITED_PROCESSES.find(([pattern]) => pattern.test(fatal ?? "")) ?? [];
+    const own = component === undefined ? [] : listComponentErrors(log, [component]);
+    if (own.length > 0) return [...own, `k0s: ${fatal ?? ""}`];
+    const { errors } = analyzeK0sLog(log);
+    return fatal === undefined || errors.includes(`k0s: ${fatal}`) ? errors : [...errors, `k0s: ${fatal}`];
 }
 
 /** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */

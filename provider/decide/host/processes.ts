@@ -6,6 +6,7 @@ import { type Drift, otherDrift } from "../../model/drift";
 import { listDisabledComponents } from "../../model/machine/flags";
 import type { HostFacts, SupervisedProcess } from "../../model/host";
 import type { LoggedExit } from "../../model/settings/write-watch";
+import { FATAL_LINE } from "./k0s-log";
 
 /** A process that rejects its flags or its configuration exits sooner than this. */
 const STABLE_SECONDS = 5;
@@ -39,8 +40,6 @@ export function processDrift(host: HostFacts): Drift[] {
 
 /** k0s logs this after each exit of a process. Its other messages about an exit differ between versions. */
 const RESPAWN_LINE = /msg="respawning in .*\bcomponent=(?<process>etcd|kube-apiserver)\b/;
-/** What k0s itself prints before it exits. OpenRC reports the exit in no other way. */
-const FATAL_LINE = /^Error: /;
 
 /** The exits of k0s, etcd and the API server in a part of k0s's log. */
 export function listLoggedExits(log: string): LoggedExit[] {

@@ -4,7 +4,7 @@ import { bestEffort, checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { analyzeK0sLog } from "../../decide/host/k0s-log";
+import { listComponentErrors } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
 import { acceptDegradedAdvice } from "../../model/checks/health";
 import type { SupervisedProcess } from "../../model/host";
@@ -53,8 +53,10 @@ async function failingProcessError(
     failing: readonly SupervisedProcess[],
 ): Promise<CommandError> {
     const journal = (await bestEffort(target.journal("controller", LOG_LINES, commandDeadline()))) ?? "";
-    const lines = journal.split("\n").filter((line) => failing.some(({ name }) => line.includes(`component=${name}`)));
-    const { errors } = analyzeK0sLog(lines.join("\n"));
+    const errors = listComponentErrors(
+        journal,
+        failing.map(({ name }) => name),
+    );
     return new CommandError({
         stage: STAGE,
         host: target.address,

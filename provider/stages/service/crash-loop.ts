@@ -1,16 +1,20 @@
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { mayLackQuorum } from "../../decide/host/k0s-log";
+import { mayLackQuorum, quoteStartErrors } from "../../decide/host/k0s-log";
 import { redactSecrets } from "../../model/options/secrets";
 import type { InstallContext, Operation } from "../operation";
 
 type StartupContext = InstallContext & Partial<Pick<Operation, "clusterFacts">>;
 
-const JOURNAL_LINES = 20;
+/** Enough to reach back to the previous attempt. */
+const JOURNAL_LINES = 1500;
+/** Quoted if no line of the journal is recognised as an error. */
+const LAST_LINES = 20;
 
 /**
  * Throws if the k0s service has failed or has restarted `restarts` times, because further waiting is pointless. The
- * error includes the last lines of the journal. systemd restarts k0s every 10 s.
+ * error quotes the errors in the journal. systemd restarts k0s every 10 s.
  */
 export async function failIfCrashLooping(
     operation: StartupContext,
@@ -21,12 +25,14 @@ export async function failIfCrashLooping(
     const state = await target.serviceState(kind, deadline);
     if (state === undefined || (state.active !== "failed" && state.restarts < restarts)) return;
     const journal = await target.journal(kind, JOURNAL_LINES, deadline);
+    const errors = quoteStartErrors(journal).map((line) => redactComponentMessage(line, inputs));
+    const lastLines = journal.split("\n").slice(-LAST_LINES).join("\n");
     throw new CommandError({
         stage,
         host: target.address,
         what: `k0s does not stay up (${state.active}, ${state.restarts} restarts)`,
-        output: redactSecrets(journal, inputs),
-        advice: `${adviceFromJournal(journal, operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
+        output: errors.join("\n") || redactSecrets(lastLines, inputs),
+        advice: `${adviceFromJournal([...errors, lastLines].join("\n"), operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
     });
 }
 
