@@ -7,6 +7,7 @@ import type { NodeKind } from "./inputs";
 import type { MaintenanceRecord } from "./rollout/maintenance";
 import type { NextStartFacts } from "./machine/next-start";
 import type { PodNetwork } from "./checks/pod-network";
+import type { LoadedKeysRecord } from "./settings/key-change";
 
 /** The member and cluster that an etcd database belongs to. Neither ID changes during a member's lifetime. */
 export interface EtcdIds {
@@ -219,6 +220,8 @@ export interface HostMarker {
     readonly baseline?: NodeHealth;
     /** A change has yet to be verified, and the host has its `RestorePoint`. */
     readonly hasRestorePoint?: true;
+    /** Fingerprints of the API server's encryption keys, from before the last change of their file. */
+    readonly loadedKeys?: LoadedKeysRecord;
 }
 
 /** The inputs of the last join or reconfiguration. The state lacks them if the run was killed before Pulumi saved it. */

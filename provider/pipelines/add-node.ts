@@ -13,6 +13,7 @@ import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
+import { checkJoinerKeys } from "./join-checks";
 import { removeJoinFiles, updateJoinSettings } from "./join-settings";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
@@ -45,6 +46,7 @@ const joinOrAdopt = pipeline(
         const isResumed = resumedOperation !== undefined;
         const writeFiles = isResumed && [
             step(checkDropIns, dropInsOfResumedJoin(operation, steps)),
+            checkJoinerKeys,
             step(syncManifests, { isJoin: false }),
             writeManagedFiles,
         ];

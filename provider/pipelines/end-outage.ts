@@ -68,7 +68,8 @@ export async function restoreIfFailing(
     const isFull = isOutOfSpace(verdict.reason);
     if (isFull && !isRestored && !(await mayHaveLoweredQuota(host, point))) return undefined;
 
-    const what = `${host.nodeName} has rejected writes since an interrupted change`;
+    const symptom = verdict.isUnreadable ? "failed to read Secrets" : "rejected writes";
+    const what = `${host.nodeName} has ${symptom} since an interrupted change`;
     await undoChange(host, { point, isRestored, isFull, changedPeers }, cluster).catch((error: unknown) => {
         if (error instanceof RefusedError) host.log.warn(`${what}. ${reasonOf(error)}`);
         else if (error instanceof MkeError)

@@ -27,6 +27,7 @@ import type { HostOperation } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
+import { checkEncryptionKeys } from "../stages/encryption/check-keys";
 import { checkInheritedDropIns, listOverwrittenDropIns } from "../stages/files/inherited-drop-ins";
 import { checkRunningImages } from "../stages/upgrade/running-images";
 import { runBeforeAddAndRecheck } from "./before-add";
@@ -54,6 +55,8 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
      */
     readonly isRehearsal?: true;
 };
+
+export const checkJoinerKeys = step(checkEncryptionKeys, { isJoin: true, writesFiles: true, startsK0s: true });
 
 /**
  * The checks, in the order in which they run. Three fields control how a dry run, such as a preview, treats a check:
@@ -133,6 +136,7 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         steps: ({ kind }, { files }) =>
             kind === "controller" && (files?.captureFrom(planConfiguration) ?? planConfiguration),
     },
+    { name: "encryption keys", requiredAccess: "cluster", steps: () => checkJoinerKeys },
     {
         name: "manifests",
         requiredAccess: "cluster",

@@ -26,6 +26,7 @@ import { HEALTH_CHECK } from "../model/checks/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/membership/node-lookup";
 import { ENCRYPTION } from "../model/settings/table";
+import { adviseOnNewKeys, findReasonToKeepKeys } from "../stages/encryption/key-rollback";
 import { waitForProcesses } from "../stages/health/processes";
 import { judgeWrites, outageError, requireWrites } from "../stages/health/writes";
 import { protectLaterEdits } from "../stages/service/later-edits";
@@ -202,7 +203,8 @@ async function rollBack(
     if ([plan.rollbackFiles, watch?.point.settings ?? [], watch?.point.files ?? []].flat().length === 0)
         return explain(cause);
     try {
-        return explain(cause.withAddedAdvice(await restoreSettings(operation, plan, phase)));
+        const outcome = await restoreSettings(operation, plan, phase);
+        return explain(cause.withAddedAdvice(outcome + (await adviseOnNewKeys(operation, watch?.point.keyChange))));
     } catch (error) {
         const reason = messageOf(error);
         operation.log.warn(`the old settings could not be restored: ${reason}`);
@@ -258,7 +260,8 @@ export async function restoreSettings(
     }
     // `verifyAfterRestart` has shortened the lock's Lease, which must outlast the second restart too.
     if (phase !== "starting" && operation.kind === "controller") await extendLockLease(operation);
-    const encryptedFiles = phase !== "starting" || hasServed ? plan.encryptedRollbackFiles : undefined;
+    const keepsKeyPath = (phase !== "starting" || hasServed) && !(await mustRestoreKeyPath(operation));
+    const encryptedFiles = keepsKeyPath ? plan.encryptedRollbackFiles : undefined;
     // The restore point always keeps a new encryption, because a later run cannot tell whether it was used.
     const settings = plan.encryptedRollbackFiles === undefined ? point?.settings : encryptedFiles;
     await restorePreviousFiles(operation, settings ?? plan.rollbackFiles);
@@ -280,4 +283,11 @@ export async function restoreSettings(
     if (operation.kind === "controller") await bestEffort(settleEffects(operation, "rolled-back"));
     const exception = encryptedFiles && ` ${ENCRYPTION_STAYS}`;
     return `Its old settings were restored, and k0s runs with them.${exception ?? ""}`;
+}
+
+/** The controller cannot read Secrets with its new key file, and nothing needs that file's keys. */
+async function mustRestoreKeyPath(operation: HostOperation): Promise<boolean> {
+    const { verdict, point } = operation.progress.writeWatch ?? {};
+    if (verdict?.result !== "outage" || !verdict.isUnreadable || point?.keyChange === undefined) return false;
+    return (await findReasonToKeepKeys(operation, point.keyChange)) === undefined;
 }

@@ -31,6 +31,7 @@ import {
     requireNoRevertedPeer,
 } from "../stages/checks/setting-effects";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
+import { checkEncryptionKeys } from "../stages/encryption/check-keys";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireNoFixedEdit } from "../stages/files/edited-config";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
@@ -170,6 +171,19 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
                     !mayCommandsChangeFiles(operation, { maintenance, sequence }) &&
                     (() => requireReferencedFiles(operation, reconfigurePlan?.config, commandDeadline(), filesToWrite)),
             ];
+        },
+    },
+    {
+        name: "encryption keys",
+        requiredAccess: "cluster",
+        steps: (operation, context) => {
+            const { changes, sequence, repair, reconfigure } = withComparedSettings(operation, context);
+            const config = reconfigure.value?.config && parseK0sYaml(reconfigure.value.config.content);
+            const startsK0s = causesDisruption(sequence, "restart") || repair.action === "start";
+            return (
+                (changes.files || config !== undefined) &&
+                step(checkEncryptionKeys, { config, isJoin: false, writesFiles: changes.files, startsK0s })
+            );
         },
     },
     {

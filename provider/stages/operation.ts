@@ -19,6 +19,7 @@ import type { FinishedMove, PlannedMove } from "../model/drains/volume-moves";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import type { ClaimToRecreate } from "../model/drains/workloads";
 import type { Handover } from "../model/drains/handover";
+import type { KeyChange } from "../model/settings/key-change";
 import type { FinishedChange } from "../model/settings/restore-point";
 import type { WriteWatch } from "../model/settings/write-watch";
 
@@ -192,6 +193,8 @@ export interface PeerController extends PeerNode {
 export interface Progress {
     /** Set while a controller's change can be undone from its restore point. */
     writeWatch?: WriteWatch | undefined;
+    /** The checks have accepted a change of this controller's encryption keys. */
+    keyChange?: KeyChange;
     /**
      * The operation has started to apply its plan, and may have changed the node or the cluster. From then on, a
      * transient error fails the operation instead of causing a retry.

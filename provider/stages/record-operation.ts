@@ -164,7 +164,7 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: getCreatedItems(operation), environment, applied, maintenance }),
         ...(record?.kind !== "add" && omitUndefined({ baseline })),
-        ...omitUndefined({ lacking, hasRestorePoint: entries.hasRestorePoint }),
+        ...omitUndefined({ lacking, hasRestorePoint: entries.hasRestorePoint, loadedKeys: entries.loadedKeys }),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };

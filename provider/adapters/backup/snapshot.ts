@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { normalizeAddress, hostOfUrl } from "../../model/addresses";
 import { objectOrEmpty, stringify } from "../../model/raw-object";
 import type { BackedUpMember, SecretSample } from "../../model/recovery/restore";
-import { parseEncryptionKeyName } from "../k0s/encryption";
+import { ENCRYPTION_PREFIX_BYTES, pickSecretSamples } from "../k0s/encryption";
 import { decodeProtobuf } from "../protobuf";
 import { BoltDatabase, type KeyValuePair } from "./bolt";
 import { type RandomAccessBytes, type ChunkedBytes, readChunksUpTo } from "./bytes";
@@ -18,8 +18,6 @@ const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 const KUBE_SYSTEM_KEY = "/registry/namespaces/kube-system";
 const CONTROL_NODES_PREFIX = "/registry/autopilot.k0sproject.io/controlnodes/";
 const SECRETS_PREFIX = "/registry/secrets/";
-/** How many leading bytes of an encrypted value are kept, to read the name of its encryption key. */
-const ENCRYPTION_PREFIX_BYTES = 300;
 const NODES_PREFIX = "/registry/minions/";
 const DYNAMIC_CONFIG_KEY = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
 const MKE_CRD_KEY = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com";
@@ -134,22 +132,6 @@ function bytesToKeep(key: string): number | undefined {
     if (key === KUBE_SYSTEM_KEY || key === DYNAMIC_CONFIG_KEY || key.startsWith(CONTROL_NODES_PREFIX)) return Infinity;
     if (key === MKE_CRD_KEY || key.startsWith(NODES_PREFIX)) return 0;
     return key.startsWith(SECRETS_PREFIX) ? ENCRYPTION_PREFIX_BYTES : undefined;
-}
-
-/**
- * Picks one Secret per encryption key, to test decryption after the restore. Avoids bootstrap tokens if possible,
- * because the restored cluster deletes expired ones.
- */
-function pickSecretSamples(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
-    const samples = new Map<string, SecretSample>();
-    for (const [path, value] of secrets) {
-        const [namespace = "", name = ""] = path.split("/");
-        const key = parseEncryptionKeyName(value);
-        const currentSample = samples.get(key);
-        if (currentSample === undefined || currentSample.name.startsWith("bootstrap-token-"))
-            samples.set(key, { namespace, name, key });
-    }
-    return [...samples.values()];
 }
 
 /**

@@ -4,7 +4,7 @@ import { MissingCredentialsError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
 import { classifyEtcdError, isCompacted, isMemberNotFound } from "./errors";
-import type { Etcd, EtcdMembers, StoredEtcdValue, EtcdWithMaintenance } from "./index";
+import type { Etcd, EtcdMembers, StoredEtcdValue, EtcdWithMaintenance, EtcdWithRanges } from "./index";
 import { Tunnel } from "./tunnel";
 
 /** Where k0s's etcd listens, as seen from its host. */
@@ -17,6 +17,8 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 const SERVER_NAME = "localhost";
 /** Cannot collide with Kubernetes, which keeps all of its keys under `/registry`. */
 const KEY_PREFIX = "/pulumi-mke/";
+/** A value has up to 1.5 MiB. */
+const PAGE_SIZE = 50;
 
 /** PEM. The key grants full access to etcd, so it stays in memory and is never logged. */
 export interface EtcdCredentials {
@@ -40,7 +42,7 @@ export async function connectEtcd(
     dataDir: string,
     deadline: Deadline,
     options: EtcdOptions = {},
-): Promise<EtcdWithMaintenance> {
+): Promise<EtcdWithRanges> {
     return openEtcd(host, await readEtcdCredentials(host, dataDir, deadline), options);
 }
 
@@ -77,7 +79,7 @@ export async function openEtcd(
     host: HostView,
     credentials: EtcdCredentials,
     options: EtcdOptions = {},
-): Promise<EtcdWithMaintenance> {
+): Promise<EtcdWithRanges> {
     const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT_MS } = options;
     const { Etcd3 } = await loadEtcd();
     const tunnel = await Tunnel.open(host, server, timeout);
@@ -97,6 +99,8 @@ function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout
             "grpc.initial_reconnect_backoff_ms": 100,
             "grpc.max_reconnect_backoff_ms": 1000,
             "grpc.enable_retries": 0,
+            // The default of 4 MiB is less than a page of large Secrets.
+            "grpc.max_receive_message_length": -1,
             // gRPC would otherwise ask the proxy in https_proxy for the loopback end of the tunnel.
             "grpc.enable_http_proxy": 0,
         },
@@ -112,7 +116,7 @@ function callOptionsFor(deadline: Deadline): { deadline: number } {
     return { deadline: Date.now() + deadline.remaining };
 }
 
-class EtcdClient implements EtcdWithMaintenance {
+class EtcdClient implements EtcdWithRanges {
     constructor(
         private readonly address: string,
         private readonly client: Etcd3,
@@ -178,6 +182,28 @@ class EtcdClient implements EtcdWithMaintenance {
         );
         const [entry] = kvs;
         return entry && { content: entry.value.toString("utf8"), revision: entry.mod_revision };
+    }
+
+    async listValues(
+        directory: string,
+        { bytes, limit }: { readonly bytes: number; readonly limit: number },
+        deadline: Deadline,
+    ): ReturnType<EtcdWithRanges["listValues"]> {
+        const values: [string, Buffer][] = [];
+        // "0" follows "/".
+        const end = Buffer.from(`${directory.slice(0, -1)}0`);
+        let start = Buffer.from(directory);
+        for (;;) {
+            const range = { key: start, range_end: end, limit: PAGE_SIZE };
+            const { kvs, more } = await this.call(`reading ${directory}`, () =>
+                this.client.kv.range(range, callOptionsFor(deadline)),
+            );
+            // A copy lets the rest of the response be freed.
+            for (const { key, value } of kvs) values.push([key.toString(), Buffer.from(value.subarray(0, bytes))]);
+            const last = kvs.at(-1);
+            if (!more || last === undefined || values.length >= limit) return values;
+            start = Buffer.concat([last.key, Buffer.of(0)]);
+        }
     }
 
     async compareAndSwap(name: string, content: string, expected: StoredEtcdValue | undefined): Promise<boolean> {

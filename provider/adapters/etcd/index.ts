@@ -48,6 +48,15 @@ export interface EtcdWithMaintenance extends Etcd {
     clearSpaceAlarms(): Promise<void>;
 }
 
+export interface EtcdWithRanges extends EtcdWithMaintenance {
+    /** The keys in a directory, which must end with "/", each with the first `bytes` of its value. Stops near `limit`. */
+    listValues(
+        directory: string,
+        options: { readonly bytes: number; readonly limit: number },
+        deadline: Deadline,
+    ): Promise<(readonly [key: string, value: Buffer])[]>;
+}
+
 export interface StoredEtcdValue {
     readonly content: string;
     /** The key's modification revision in etcd. */

@@ -25,6 +25,7 @@ import {
     type UnitFacts,
     type SupervisedProcess,
 } from "../../model/host";
+import { isLoadedKeysRecord } from "../../model/settings/key-change";
 import { isMaintenanceRecord } from "../../model/rollout/maintenance";
 import { isCidr, type PodNetwork } from "../../model/checks/pod-network";
 import { ProbeRecord } from "./probe-record";
@@ -163,6 +164,8 @@ function parseMarker(text: string): HostMarker {
     if (marker.maintenance !== undefined && !isMaintenanceRecord(marker.maintenance))
         throw new Error("maintenance is malformed");
     if (marker.baseline !== undefined && !isNodeHealth(marker.baseline)) throw new Error("baseline is malformed");
+    if (marker.loadedKeys !== undefined && !isLoadedKeysRecord(marker.loadedKeys))
+        throw new Error("loadedKeys is malformed");
     return marker as HostMarker;
 }
 

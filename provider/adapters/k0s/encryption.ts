@@ -1,8 +1,12 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
 import { objectOrEmpty, stringify, asArray } from "../../model/raw-object";
+import type { SecretSample } from "../../model/recovery/restore";
 import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/settings/encryption";
 import { referencesIn } from "./file-references";
 import { tryParseK0sYaml } from "./yaml";
+
+/** How many leading bytes of an encrypted value are kept, to read the name of its encryption key. */
+export const ENCRYPTION_PREFIX_BYTES = 300;
 
 /** The path of the EncryptionConfiguration file that a k0s.yaml refers to. */
 export function findEncryptionConfigPath(config: unknown): string | undefined {
@@ -27,6 +31,22 @@ export function parseEncryptionKeys(text: string): EncryptionKeys {
 export function parseEncryptionKeyName(value: Buffer): string {
     const [, provider, name] = /^k8s:enc:([^:]+):[^:]+:([^:]+):/.exec(value.toString()) ?? [];
     return provider === undefined ? IDENTITY_PROVIDER : `${provider}:${name}`;
+}
+
+/**
+ * Picks one Secret per encryption key, to test decryption. Each path is `<namespace>/<name>`. Avoids bootstrap tokens if
+ * possible, because the cluster deletes expired ones.
+ */
+export function pickSecretSamples(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
+    const samples = new Map<string, SecretSample>();
+    for (const [path, value] of secrets) {
+        const [namespace = "", name = ""] = path.split("/");
+        const key = parseEncryptionKeyName(value);
+        const currentSample = samples.get(key);
+        if (currentSample === undefined || currentSample.name.startsWith("bootstrap-token-"))
+            samples.set(key, { namespace, name, key });
+    }
+    return [...samples.values()];
 }
 
 function parseProviderKeys(provider: unknown): EncryptionKey[] {

@@ -1,6 +1,7 @@
 /**
  * The state machine that decides whether a controller's change has broken writes (safety.md 39). An outage needs
- * evidence: a rejected write, an exit, or a server that is up and keeps failing. A slow start is none.
+ * evidence: a rejected write, a Secret that has become unreadable, an exit, or a server that is up and keeps failing.
+ * A slow start is none.
  */
 import type { RestorePoint } from "../../model/settings/restore-point";
 import type {
@@ -46,7 +47,7 @@ export function advance(previous: WriteWatch, last: Observation): WriteWatch {
         streak: undefined,
         hasWorked: previous.hasWorked === true || isAccepted,
         hasEtcdWorked: previous.hasEtcdWorked === true || isAccepted || kind.startsWith("api"),
-        hasServed: previous.hasServed === true || isAccepted || kind.endsWith("rejects"),
+        hasServed: previous.hasServed === true || isAccepted || kind.endsWith("rejects") || kind === "api-unreadable",
     };
     if (isAccepted) return { ...watch, verdict: { result: "works" } };
     const excuse = last.type === "failed" ? findOtherCause(watch, last) : undefined;
@@ -106,6 +107,10 @@ function countExits(streak: FailureStreak, start: NotStarted): Pick<FailureStrea
 function judgeFailure(watch: WriteWatch, failure: FailedWrite, streak: FailureStreak, elapsed: number): Verdict {
     const { kind, reason } = failure;
     if (kind === "etcd-down" && !stopsQuorum(watch)) return leaveToOtherChecks(watch, failure, streak);
+    if (kind === "api-unreadable")
+        return streak.unchangedFor >= FAILURE_LIMIT
+            ? { result: "outage", reason, evidence: [], isUnreadable: true }
+            : unknown("pending", `it cannot read Secrets: ${reason}`);
     const warmUp = WARM_UP + (WARM_UP_PER_GIB * watch.point.databaseBytes) / 2 ** 30;
     // After a rollback nothing is left to undo. Only lasting rejections count, which show that it was not enough.
     const limits = watch.isRestored

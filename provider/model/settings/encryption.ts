@@ -24,16 +24,24 @@ export function keysForResource(keys: EncryptionKeys, resource: string): readonl
     return [{ name: IDENTITY_PROVIDER }];
 }
 
+export function hasKey(keys: EncryptionKeys, resource: string, key: EncryptionKey): boolean {
+    return keysForResource(keys, resource).some((other) => isSameKey(key, other));
+}
+
+export function listPatterns(...configurations: readonly EncryptionKeys[]): string[] {
+    return [...new Set(configurations.flatMap((keys) => [...keys.keys()]))];
+}
+
 /**
  * Lists the reasons why a controller with the keys `next` could not share etcd data with a controller that has the keys
  * `current`. For each resource, `next` must include all current keys, and must write with the same first key.
  */
 export function findKeyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
     const conflicts: string[] = [];
-    for (const resource of new Set([...current.keys(), ...next.keys()])) {
+    for (const resource of listPatterns(current, next)) {
         const currentKeys = keysForResource(current, resource);
         const nextKeys = keysForResource(next, resource);
-        const missingKeys = currentKeys.filter((key) => !nextKeys.some((other) => isSameKey(key, other)));
+        const missingKeys = currentKeys.filter((key) => !hasKey(next, resource, key));
         if (missingKeys.length > 0) {
             conflicts.push(`${resource}: it lacks ${missingKeys.map(({ name }) => name).join(", ")}`);
         } else if (!isSameKey(currentKeys[0], nextKeys[0])) {

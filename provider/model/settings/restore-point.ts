@@ -1,4 +1,6 @@
 import type { HostMarker, OperationRecord } from "../host";
+import type { SecretSample } from "../recovery/restore";
+import type { KeyChange } from "./key-change";
 
 /** Readable only by root. It is separate from the marker, which every probe transfers, and which has no variables. */
 export const RESTORE_POINT_PATH = "/etc/pulumi-mke/restore-point.json";
@@ -20,6 +22,9 @@ export interface RestorePoint {
     readonly peers: readonly string[];
     /** The test write failed like this before the change, for example because of an admission policy, or was slow. */
     readonly tolerated?: WriteFailureKind;
+    /** Secrets that the controller could read before the change. Absent without encryption. */
+    readonly secrets?: readonly SecretSample[];
+    readonly keyChange?: KeyChange;
     readonly hadSpaceAlarm: boolean;
     readonly databaseBytes: number;
     /** The controllers on which the same run has already changed one of these settings. */
@@ -45,8 +50,8 @@ export interface SavedFile {
     readonly markerEntry: string;
 }
 
-/** `down`: the server does not respond, or is too busy. */
-export type WriteFailureKind = "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects";
+/** `down`: the server does not respond, or is too busy. `api-unreadable`: it cannot read one of the point's `secrets`. */
+export type WriteFailureKind = "etcd-down" | "etcd-rejects" | "api-down" | "api-rejects" | "api-unreadable";
 
 export interface FileChecksum {
     readonly path: string;

@@ -51,6 +51,8 @@ export interface Outage {
     readonly result: "outage";
     readonly reason: string;
     readonly evidence: readonly string[];
+    /** Writes work, but Secrets cannot be read. */
+    readonly isUnreadable?: true;
 }
 
 export interface Unknown {

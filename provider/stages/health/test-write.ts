@@ -1,6 +1,6 @@
 /**
- * Tests once whether a controller accepts writes. It uses only that controller's SSH connection, because the helper's
- * API server may still have the old settings. The tests store nothing, so they need no lock.
+ * Tests once whether a controller accepts writes and reads Secrets. It uses only that controller's SSH connection,
+ * because the helper's API server may still have the old settings. The tests store nothing, so they need no lock.
  */
 import { connectEtcd } from "../../adapters/etcd/client";
 import { servesTls } from "../../adapters/host/serves-tls";
@@ -12,9 +12,10 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { ApiError, ConnectionError, MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
-import { analyzeK0sLog, mayLackQuorum } from "../../decide/host/k0s-log";
+import { mayLackQuorum, quoteStartErrors } from "../../decide/host/k0s-log";
 import { listLoggedExits } from "../../decide/host/processes";
 import type { HostPort } from "../../model/addresses";
+import type { SecretSample } from "../../model/recovery/restore";
 import type { WriteFailureKind } from "../../model/settings/restore-point";
 import type { FailedWrite, Finding, NotStarted } from "../../model/settings/write-watch";
 import type { HostContext } from "../operation";
@@ -31,6 +32,7 @@ const LOG_LINES = 200;
 
 /** etcd also has transient errors whose codes look permanent, such as "raft proposal dropped". */
 const ETCD_REJECTION = /space exceeded|too large|too many operations/;
+const ETCD_DELAY = /etcdserver:|context (deadline exceeded|canceled)/;
 const BUSY_STATUSES = [429, 503];
 /** An API server also responds with these until it has loaded its roles and admission plugins. */
 const STARTING_STATUSES = [403, ...BUSY_STATUSES];
@@ -45,14 +47,42 @@ interface TestOptions {
     readonly disarms: boolean;
     /** The addresses of the controllers to compare with. */
     readonly unchangedPeers: readonly string[];
+    /** Must be readable too. */
+    readonly secrets: readonly SecretSample[];
 }
 
 /** Tries a write. If that fails, gathers the evidence that the state machine needs. */
-export async function testWrite(controller: Controller, { disarms, unchangedPeers }: TestOptions): Promise<Finding> {
+export async function testWrite(controller: Controller, options: TestOptions): Promise<Finding> {
+    const { disarms, unchangedPeers, secrets } = options;
     const attempt = await tryWrite(controller, { disarms });
+    // An admission policy that denies the test write must not hide unreadable Secrets.
+    const isDenied = attempt.type === "failed" && attempt.kind === "api-rejects" && !attempt.mayBeOverload;
+    const isServing = attempt.type === "accepted" || isDenied;
+    const unreadable = isServing ? await findUnreadableSecret(controller, secrets) : undefined;
+    if (unreadable !== undefined) return unreadable;
     if (attempt.type === "starting") return inspectStart(controller, attempt);
     if (attempt.type === "accepted" || !attempt.mayBeOverload) return attempt;
     return { ...attempt, alsoFailsOn: await findFailingPeer(controller, unchangedPeers) };
+}
+
+export async function canReadSecret(controller: Controller, secret: SecretSample): Promise<boolean> {
+    return (await bestEffort(readSecret(controller, secret).then(() => true))) === true;
+}
+
+function readSecret(controller: Controller, { namespace, name }: SecretSample): Promise<void> {
+    return withApiServer(controller, undefined, (kube) => kube.requireReadableSecret(namespace, name));
+}
+
+/** A read that times out proves nothing about the keys, so the test write alone decides then. */
+async function findUnreadableSecret(
+    controller: Controller,
+    secrets: readonly SecretSample[],
+): Promise<FailedWrite | undefined> {
+    const errors: MkeError[] = [];
+    for (const secret of secrets) await bestEffort(readSecret(controller, secret), (error) => errors.push(error));
+    const error = errors.find((one) => one instanceof KubeError && one.code === 500 && !ETCD_DELAY.test(one.reason));
+    const reason = error && redactComponentMessage(error.details.what, controller.inputs);
+    return reason === undefined ? undefined : { type: "failed", kind: "api-unreadable", reason, mayBeOverload: false };
 }
 
 /** Writes to the controller's etcd, and then through its API server. */
@@ -164,6 +194,6 @@ async function inspectStart(
         hasK0sExited: service?.active === "failed" || service?.sub === "auto-restart",
         mayLackQuorum: mayLackQuorum(log),
         exits: listLoggedExits(log),
-        errors: analyzeK0sLog(log).errors.map((line) => redactComponentMessage(line, inputs)),
+        errors: quoteStartErrors(log).map((line) => redactComponentMessage(line, inputs)),
     };
 }

@@ -30,6 +30,7 @@ async function observe(controller: Controller, watch: WriteWatch): Promise<Write
     const finding = await testWrite(controller, {
         disarms: isRestored && !point.hadSpaceAlarm,
         unchangedPeers: isRestored ? [] : listUnchangedPeers(point),
+        secrets: point.secrets ?? [],
     });
     // A concurrent wait may have advanced the watch meanwhile.
     const latest = controller.progress.writeWatch ?? watch;
@@ -37,11 +38,15 @@ async function observe(controller: Controller, watch: WriteWatch): Promise<Write
 }
 
 /** `output` is the error's evidence if the outage has none of its own. */
-export function outageError({ target }: Controller, { reason, evidence }: Outage, output = ""): CommandError {
+export function outageError(
+    { target }: Controller,
+    { reason, evidence, isUnreadable }: Outage,
+    output = "",
+): CommandError {
     return new CommandError({
         stage: STAGE,
         host: target.address,
-        what: `the controller no longer accepts writes: ${reason}`,
+        what: `the controller no longer ${isUnreadable ? "reads Secrets" : "accepts writes"}: ${reason}`,
         output: evidence.join("\n") || output,
         topic: "k0s-settings",
     });

@@ -26,6 +26,7 @@ import {
     type SavedFile,
 } from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
+import { findReadableSecrets, findReasonToKeepKeys } from "../encryption/key-rollback";
 import { sha256OfInput } from "../files/managed-files";
 import { findExistingFailure } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
@@ -64,6 +65,8 @@ export async function saveRestorePoint(
     const changes = withOrigins(plan?.environment ? [...names, "environment"] : names, previous, inputs);
     const settings = plan && [...(earlier?.settings ?? []), ...(plan.encryptedRollbackFiles ?? plan.rollbackFiles)];
     const { applied, flags, environment } = currentMarker(operation);
+    const secrets = earlier?.secrets ?? (plan && (await findReadableSecrets(operation)));
+    const { keyChange = earlier?.keyChange } = progress;
     const point: RestorePoint = {
         host: inputs.host,
         changes: lastOfEach("name", [...changes, ...(earlier?.changes ?? [])]),
@@ -72,6 +75,8 @@ export async function saveRestorePoint(
         files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
         written: [...(earlier?.written ?? []), ...(await listWrittenFiles(operation, files, plan))],
         marker: omitUndefined({ applied, flags, environment }),
+        ...omitUndefined({ secrets }),
+        ...(keyChange && { keyChange: { ...keyChange, before: (earlier?.keyChange ?? keyChange).before } }),
         peers: listEtcdPeers(operation),
         hadSpaceAlarm: clusterFacts.alarms.some(isSpaceAlarm),
         databaseBytes: clusterFacts.etcdSpace?.size ?? 0,
@@ -134,10 +139,13 @@ export function listEtcdPeers({ clusterFacts: { members }, peerAddress }: HostOp
     return members.filter((member) => member !== own).map(({ peerHosts: [address = ""] }) => address);
 }
 
-/** Omits encryption keys and manifests, whose old content could lose data, and the files of the container runtime. */
+/** Omits manifests, whose old content could lose data, unchecked encryption keys, and the container runtime's files. */
 async function readChangingFiles(operation: HostOperation, deadline: Deadline): Promise<SavedFile[]> {
-    const { target, hostFacts, inputs } = operation;
-    const paths = findDriftedFiles(ownershipMarkerOf(hostFacts), hostFacts.files, inputs.files).filter(
+    const { target, hostFacts, inputs, progress } = operation;
+    // The key file of an adopted controller is not in the marker yet.
+    const newKeys = Object.keys(inputs.files).filter((path) => path === progress.keyChange?.path);
+    const drifted = findDriftedFiles(ownershipMarkerOf(hostFacts), hostFacts.files, inputs.files);
+    const paths = [...new Set([...newKeys, ...drifted])].filter(
         (path) =>
             !isImageBundle(path, inputs) &&
             !isContainerdDropIn(path) &&
@@ -148,7 +156,8 @@ async function readChangingFiles(operation: HostOperation, deadline: Deadline): 
     const saved: SavedFile[] = [];
     let room = MAX_SAVED_BYTES;
     for (const { path, mode, user, group, sizeAndMtime } of await target.assets.statFiles(paths, deadline)) {
-        if (sizeAndMtime === undefined || parseInt(sizeAndMtime) > room || keyFiles.includes(path)) continue;
+        if (sizeAndMtime === undefined || parseInt(sizeAndMtime) > room) continue;
+        if (keyFiles.includes(path) && !newKeys.includes(path)) continue;
         room -= parseInt(sizeAndMtime);
         const base64 = (await target.readFile(path, deadline))?.toString("base64") ?? "";
         saved.push({ path, base64, mode, user, group, markerEntry: recordedFiles(operation)[path] ?? "" });
@@ -175,13 +184,23 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
     const record = currentMarker(host).operation;
     // If this run is killed before the restart, the next one must not take the restored files for loaded.
     if (point.settings && record?.kind === RECONFIGURE) progress.marker.operation = { ...record, restart: true };
-    const entries = Object.fromEntries(point.files.map(({ path, markerEntry }) => [path, markerEntry]));
+    const files = await selectRestorableFiles(host, point);
+    const entries = Object.fromEntries(files.map(({ path, markerEntry }) => [path, markerEntry]));
     await recordManagedFiles(host, { ...recordedFiles(host), ...entries }, { files: Object.keys(entries) }, deadline);
-    for (const file of point.files) {
+    for (const file of files) {
         await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
         await target.assets.setOwnerAndMode([file], deadline);
     }
     progress.writeWatch = newWatch(point, { isRestored: true });
+}
+
+async function selectRestorableFiles(host: HostContext, point: RestorePoint): Promise<readonly SavedFile[]> {
+    const { files, keyChange } = point;
+    if (keyChange === undefined || files.every(({ path }) => path !== keyChange.path)) return files;
+    const reason = await findReasonToKeepKeys(host, keyChange);
+    if (reason === undefined) return files;
+    host.log.warn(`the new ${keyChange.path} is not rolled back, because ${reason}`);
+    return files.filter(({ path }) => path !== keyChange.path);
 }
 
 /** A rollback keeps a raised quota if the database, of `size` bytes, has grown into it. Returns any other file as it is. */

@@ -170,6 +170,21 @@ describe("a real etcd of three members", () => {
         assert.equal((await one.getValue("test"))?.content, "second");
     });
 
+    it("lists the beginnings of a directory's values across pages of more than 4 MiB", async () => {
+        const etcd = await cluster.connect(member("c1"), 60_000);
+        opened.push(etcd);
+        const names = Array.from({ length: 60 }, (_, index) => `large/${100 + index}`);
+        for (const name of [...names, "large0"]) await etcd.compareAndSwap(name, name.padEnd(100_000), undefined);
+        const list = (limit: number) =>
+            etcd.listValues("/pulumi-mke/large/", { bytes: 9, limit }, Deadline.afterSeconds(60));
+        const listed = (await list(Infinity)).map(([key, value]) => [key, value.toString()]);
+        assert.deepEqual(
+            listed,
+            names.map((name) => [`/pulumi-mke/${name}`, name]),
+        );
+        assert.equal((await list(1)).length, 50);
+    });
+
     it("returns not-found for a member that was already removed", async () => {
         assert.equal(await (await connect("c1")).removeMember(NO_MEMBER), "not-found");
     });

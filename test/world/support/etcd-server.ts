@@ -1,7 +1,7 @@
 /** Starts real etcd clusters on the loopback interface. */
 import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
-import type { EtcdWithMaintenance } from "../../../provider/adapters/etcd";
+import type { EtcdWithRanges } from "../../../provider/adapters/etcd";
 import { loopbackHost } from "./loopback-host";
 import { type KeyPair, TestCa } from "./pki";
 import { findBinary, freePorts, ServerProcess, temporaryFolder } from "./server-process";
@@ -72,7 +72,7 @@ export class EtcdCluster {
     }
 
     /** Connects the provider's etcd client to the member, without the SSH tunnel. */
-    connect(member: EtcdServer, timeout = 5000): Promise<EtcdWithMaintenance> {
+    connect(member: EtcdServer, timeout = 5000): Promise<EtcdWithRanges> {
         const credentials = {
             ca: Buffer.from(this.ca.cert),
             cert: Buffer.from(this.client.cert),

@@ -10,6 +10,7 @@ import type { ClusterPki } from "../model/pki";
 import { type KubeObject, ObjectStore, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import type { SimWorld } from "../model/world";
 import type { ControllerDaemon } from "./controller";
+import { SecretEncryption } from "./encryption";
 import { type Kubelet, lastRenewal, NODE_LEASES } from "./kubelet";
 import { K0sLeader } from "./leader";
 import { signApproved } from "./signer";
@@ -43,6 +44,7 @@ export class SimCluster {
     /** The controller processes that have started their etcd and have not exited or left. */
     readonly daemons = new Set<ControllerDaemon>();
     /** The values that direct etcd clients have stored, by key. Kubernetes objects are in `store`. */
+    readonly encryption = new SecretEncryption(this);
     readonly etcdValues = new Map<string, { readonly value: Buffer; readonly revision: number }>();
     /** The kubelet of each Node, by Node name. */
     readonly kubelets = new Map<string, Kubelet>();
@@ -181,6 +183,8 @@ export class SimCluster {
             const daemonToStop = [...this.daemons].find(({ invocationId }) => invocationId === invocationIdToStop);
             if (change !== "deleted") daemonToStop?.onShutdownRequested(object);
             this.leader.onEtcdMemberChanged();
+        } else if (resource === RESOURCES.secrets) {
+            if (change !== "deleted") this.encryption.onWritten(object);
         } else if (resource === RESOURCES.certificateRequests) {
             if (change === "changed") signApproved(this, object);
         } else if (resource === RESOURCES.controlNodes) {

@@ -9,6 +9,7 @@ import { TIMING } from "../timing";
 import { SimCluster } from "./cluster";
 import { publishControlNode, publishEtcdMember, publishEtcdMemberStatus } from "./controller-objects";
 import { discardInput, K0sDaemon, type StopSignal } from "./daemon";
+import { loadKeys } from "./encryption";
 import { joinCluster } from "./join";
 import { Kubelet } from "./kubelet";
 import { configProblem } from "./node-config";
@@ -34,6 +35,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     /** When the API server and the other supervised processes started, in simulated seconds. */
     apiStartedAt = 0;
     isEtcdRunning = false;
+    /** The EncryptionConfiguration that the API server has loaded. */
+    keyFile = "";
     private isJoining = false;
     private isLeaving = false;
 
@@ -244,6 +247,12 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         // The API server writes while it starts, so it does not become ready while etcd has an alarm.
         const respond = (): void => {
             if (cluster.etcd.alarms.length > 0) return this.schedule(1, respond);
+            const cacheError = this.isApiRunning ? cluster.encryption.findCacheError(this) : undefined;
+            if (cacheError !== undefined) {
+                this.unit.log(cacheError);
+                if (this.world.clock.now - this.apiStartedAt < TIMING.apiStartTimeout) return this.schedule(5, respond);
+                return this.unit.crash("Error: APIServer health-check timed out");
+            }
             this.isStatusAvailable = true;
         };
         this.schedule(TIMING.restartStatus, respond);
@@ -299,6 +308,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     private startApi(): void {
         if (!this.isEtcdRunning) return;
         this.isApiRunning = true;
+        loadKeys(this);
         this.apiStartedAt = this.world.clock.now;
         logRejectedFlags(this);
         this.cluster?.acquireLease(this);

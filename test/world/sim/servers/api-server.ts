@@ -5,6 +5,7 @@ import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
 import { EtcdError, GRPC } from "../model/etcd";
 import type { SimHost } from "../model/host";
+import { RESOURCES } from "../model/store";
 import type { SimWorld } from "../model/world";
 import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
@@ -91,7 +92,7 @@ export class ApiServers {
             await this.waitForEtcd(daemon);
             requireAccepted(daemon, request);
             if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
-            return this.world().runAtomically(() => this.serve(daemon.host, cluster, request));
+            return this.world().runAtomically(() => this.serve(daemon, cluster, request));
         } catch (error) {
             if (error instanceof StatusError) return error.response;
             if (error instanceof EtcdError) return new StatusError(500, "InternalError", error.message).response;
@@ -99,7 +100,8 @@ export class ApiServers {
         }
     }
 
-    private serve(host: SimHost, cluster: SimCluster, request: ApiRequest): ApiResponse {
+    private serve(daemon: ControllerDaemon, cluster: SimCluster, request: ApiRequest): ApiResponse {
+        const { host } = daemon;
         const discovered = request.method === "GET" ? discover(cluster, request.path) : undefined;
         if (discovered !== undefined) return discovered;
         const target = parseTarget(cluster, request.path);
@@ -113,6 +115,11 @@ export class ApiServers {
         if (request.query.has("watch")) {
             const events = watchHistoryOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
             return { status: 200, content: events.map((event) => `${this.toJson(event)}\n`).join("") };
+        }
+        if (target.resource === RESOURCES.secrets && target.name !== undefined) {
+            const secret = cluster.store.get(target.resource, target.name, target.namespace);
+            const error = secret && cluster.encryption.findReadError(daemon, secret);
+            if (error !== undefined) throw new StatusError(500, "InternalError", `Internal error occurred: ${error}`);
         }
         const { clock } = this.world();
         const toServedTime = (simulatedTime: number) =>

@@ -78,10 +78,17 @@ const MAINTENANCE: Service = {
         }),
 };
 
-/** Supports reads of single keys, and transactions that compare `mod_revision`. */
+/** Supports reads of single keys and of the Secrets, and transactions that compare `mod_revision`. */
 const KV: Service = {
-    range: async (receiver, { key }) => {
+    range: async (receiver, { key, range_end: end, limit }) => {
         await requireCommit(receiver);
+        if (end instanceof Buffer && end.length > 0) {
+            const kvs = receiver.cluster.encryption
+                .listStored()
+                .filter((stored) => stored.key.compare(key as Buffer) >= 0 && stored.key.compare(end) < 0);
+            const more = kvs.length > Number(limit);
+            return { header: responseHeader(receiver), kvs: kvs.slice(0, Number(limit)), more, count: kvs.length };
+        }
         const stored = receiver.cluster.etcdValues.get(String(key));
         const kvs = stored === undefined ? [] : [{ key, value: stored.value, mod_revision: String(stored.revision) }];
         return { header: responseHeader(receiver), kvs, count: kvs.length };

@@ -1,0 +1,61 @@
+/** Reads which encryption keys the Kubernetes objects in etcd use. The objects themselves are not kept. */
+import type { Deadline } from "../../basics/deadline";
+import type { SecretSample } from "../../model/recovery/restore";
+import type { KeyUse } from "../../model/settings/key-change";
+import type { HostView } from "../host";
+import { ENCRYPTION_PREFIX_BYTES, parseEncryptionKeyName, pickSecretSamples } from "../k0s/encryption";
+import { connectEtcd } from "./client";
+import { directoriesOf, resourceOf } from "./storage-paths";
+
+export interface EtcdLocation {
+    readonly host: HostView;
+    readonly dataDir: string;
+    /** The API server's `--etcd-prefix`. */
+    readonly etcdPrefix: string;
+}
+
+/** `patterns` are the `resources` of an EncryptionConfiguration. A wildcard makes this read every object. */
+export async function countKeyUses(
+    location: EtcdLocation,
+    patterns: readonly string[],
+    deadline: Deadline,
+): Promise<KeyUse[]> {
+    const directories = patterns.some((pattern) => pattern.startsWith("*")) ? [""] : patterns.flatMap(directoriesOf);
+    const uses = new Map<string, KeyUse>();
+    for (const [path, value] of await readValues(location, [...new Set(directories)], Infinity, deadline)) {
+        const [resource, key] = [resourceOf(path), parseEncryptionKeyName(value)];
+        const id = `${resource} ${key}`;
+        uses.set(id, { resource, key, count: (uses.get(id)?.count ?? 0) + 1 });
+    }
+    return [...uses.values()];
+}
+
+/** One Secret for each key that the first `limit` Secrets use. */
+export async function sampleSecrets(
+    location: EtcdLocation,
+    limit: number,
+    deadline: Deadline,
+): Promise<SecretSample[]> {
+    const directory = "secrets/";
+    const secrets = await readValues(location, [directory], limit, deadline);
+    return pickSecretSamples(secrets.map(([path, value]) => [path.slice(directory.length), value]));
+}
+
+/** The paths are relative to the prefix. */
+async function readValues(
+    { host, dataDir, etcdPrefix }: EtcdLocation,
+    directories: readonly string[],
+    limit: number,
+    deadline: Deadline,
+): Promise<(readonly [path: string, value: Buffer])[]> {
+    const root = `${etcdPrefix.replace(/\/+$/, "")}/`;
+    const etcd = await connectEtcd(host, dataDir, deadline);
+    try {
+        const lists = [];
+        for (const directory of directories)
+            lists.push(await etcd.listValues(root + directory, { bytes: ENCRYPTION_PREFIX_BYTES, limit }, deadline));
+        return lists.flat().map(([key, value]) => [key.slice(root.length), value]);
+    } finally {
+        etcd.close();
+    }
+}

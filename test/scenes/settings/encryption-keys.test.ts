@@ -1,0 +1,214 @@
+import assert from "node:assert/strict";
+import { describeScenes } from "../../world/engine/describe-scenes";
+import { type Matcher, serviceActionOf } from "../../world/engine/events";
+import { markerText } from "../../world/engine/queries";
+import type { Scene } from "../../world/engine/scene";
+import { controllersOf, holdersOf, withSpec } from "../../world/engine/settings";
+import { RESOURCES } from "../../world/sim";
+import { BROKEN_KMS_SOCKET } from "../../world/sim/k0s/encryption";
+
+const ONE = { cp: "c1", pools: { pool: "w1" }, plain: true } as const;
+const THREE = { ...ONE, cp: "c1 c2 c3" } as const;
+const FILE = "/etc/k0s/encryption.yaml";
+
+const aes = (name: string, secret = `secret-of-${name}`) => ({ aescbc: { keys: [{ name, secret }] } });
+const kms = (endpoint: string) => ({ kms: { apiVersion: "v2", name: "cloud", endpoint } });
+const [PLAIN, KEY1, KEY2] = [{ identity: {} }, aes("key1"), aes("key2")];
+const [KMS, OTHER_KMS] = [kms("unix:///run/kms.sock"), kms(BROKEN_KMS_SOCKET)];
+const fileWith = (providers: readonly object[]) =>
+    JSON.stringify({ kind: "EncryptionConfiguration", resources: [{ resources: ["secrets"], providers }] });
+
+interface Options {
+    /** By default, each list of providers restarts k0s. */
+    readonly trigger?: unknown;
+    readonly path?: string;
+    readonly args?: object;
+}
+
+function withKeys(providers: readonly object[], { trigger = providers, path = FILE, args }: Options = {}) {
+    const version = Buffer.from(JSON.stringify(trigger)).reduce((sum, byte) => (sum * 31 + byte) % 99991, 0);
+    return withSpec(
+        { api: { extraArgs: { "encryption-provider-config": path, ...args } } },
+        { files: { [path]: { content: fileWith(providers) } }, restartTriggers: [`${version}`], preview: "live" },
+    );
+}
+
+const isRestart: Matcher = (event) => serviceActionOf(event) === "restart";
+const filesOf = (scene: Scene) => controllersOf(scene).map(({ host }) => host.files.text(FILE));
+
+function writeSecret({ sim: { cluster } }: Scene, name: string): void {
+    cluster.store.create(RESOURCES.secrets, { metadata: { namespace: "shop", name } });
+}
+
+function rewriteSecrets({ sim: { cluster } }: Scene): void {
+    for (const secret of cluster.store.list(RESOURCES.secrets)) cluster.encryption.onWritten(secret);
+}
+
+/** Leaves one Secret, which is encrypted with the first of the providers. */
+async function encryptWith(scene: Scene, providers: readonly object[]): Promise<void> {
+    writeSecret(scene, "db");
+    await scene.up(withKeys([...providers, PLAIN]));
+    rewriteSecrets(scene);
+    await scene.up(withKeys(providers));
+}
+
+function assertReadable(scene: Scene): void {
+    const errors = controllersOf(scene).flatMap((daemon) => scene.sim.cluster.encryption.findCacheError(daemon) ?? []);
+    assert.deepEqual(errors, []);
+}
+
+async function assertRefused(scene: Scene, program: Parameters<Scene["tryUp"]>[0], reason: RegExp): Promise<void> {
+    const stateOf = () => [filesOf(scene), scene.sim.events.filter(isRestart).length];
+    const before = stateOf();
+    assert.match(await scene.preview(program), reason);
+    const errors = await scene.tryUp(program);
+    assert.match(errors, reason);
+    assert.doesNotMatch(errors + scene.log.join("\n") + markerText(scene.sim.getHost("c1")), /secret-of/);
+    assert.deepEqual(stateOf(), before);
+}
+
+describeScenes("a change of the encryption keys", __filename, [
+    {
+        title: "the guide's steps enable, rotate and retire without a warning or an unreadable Secret",
+        start: THREE,
+        async play(scene) {
+            let count = 0;
+            scene.on((event) => {
+                if (!isRestart(event)) return;
+                for (const writer of controllersOf(scene).filter(({ isApiRunning }) => isApiRunning)) {
+                    const { store, encryption } = scene.sim.cluster;
+                    const metadata = { namespace: "shop", name: `s${(count += 1)}` };
+                    encryption.onWritten(store.create(RESOURCES.secrets, { metadata }), writer);
+                }
+                assertReadable(scene);
+            });
+            const steps = [[PLAIN, KEY1], [KEY1, PLAIN], "rewrite", [KEY1, KEY2], [KEY2, KEY1], "rewrite", [KEY2]];
+            for (const step of steps) {
+                if (typeof step === "string") rewriteSecrets(scene);
+                else await scene.up(withKeys(step));
+                assert.doesNotMatch(scene.warnings, /first key|only when it starts/);
+            }
+            assert.ok(count >= 30, `${count} Secrets`);
+            assertReadable(scene);
+        },
+    },
+    {
+        title: "enabling encryption in one edit passes with a warning, but not without identity",
+        start: THREE,
+        async play(scene) {
+            writeSecret(scene, "db");
+            await assertRefused(
+                scene,
+                withKeys([KEY1]),
+                /identity is dropped, but is used by \d+ stored[^]*last provider/,
+            );
+            await scene.up(withKeys([KEY1, PLAIN]));
+            assert.match(scene.warnings, /aescbc:key1 is the first key for secrets, but is not loaded on c\d, c\d:/);
+        },
+    },
+    {
+        title: "a replaced key, a new secret under an old name and a new path without the key are refused",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            const dropped = /secrets: aescbc:key1 is dropped, but is used by \d+ stored values?, c\d for its writes/;
+            await assertRefused(scene, withKeys([KEY2]), dropped);
+            await assertRefused(scene, withKeys([aes("key1", "secret-of-another")]), /key1 gets another secret/);
+            await assertRefused(scene, withKeys([KEY2], { path: "/etc/k0s/other.yaml" }), dropped);
+            await scene.up(withKeys([KEY2, KEY1]));
+            await assertRefused(scene, withKeys([KEY2]), /key1 is dropped, but is used by \d+ stored values?\n/);
+        },
+    },
+    {
+        title: "a file that no server has loaded can be reverted, and its old first key cannot be dropped",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            const unloaded = (providers: object[]) => withKeys(providers, { trigger: [KEY1] });
+            await scene.up(unloaded([KEY2, KEY1]));
+            assert.match(scene.warnings, /loads \S+ only when it starts: change `restartTriggers`/);
+            for (const { metadata } of scene.sim.cluster.store.list(RESOURCES.secrets))
+                scene.sim.cluster.store.delete(RESOURCES.secrets, metadata.name, metadata.namespace);
+            await assertRefused(scene, unloaded([KEY2]), /key1 is dropped, but is used by c\d for its writes/);
+            await scene.up(unloaded([KEY1]));
+        },
+    },
+    {
+        title: "a key stays while it is unknown what a server has loaded, until a restart shows it",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY2, KEY1]);
+            scene.sim.getHost("c3").files.write(FILE, fileWith([KEY2, KEY1]), 0o600);
+            await assertRefused(scene, withKeys([KEY2]), /key1 is dropped, but is used by c3, unless it has loaded/);
+            await scene.up(withKeys([KEY2, KEY1], { trigger: "again" }));
+            await scene.up(withKeys([KEY2]));
+        },
+    },
+    {
+        title: "a new controller with another key is refused before it joins",
+        start: ONE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            scene.addMachine("c4");
+            await assertRefused(scene, { ...withKeys([KEY2]), cp: "c4" }, /key1 is dropped/);
+            assert.deepEqual([scene.sim.cluster.etcd.members.length, scene.erased], [1, []]);
+            await scene.up({ ...withKeys([KEY2, KEY1]), cp: "c4" });
+            assertReadable(scene);
+        },
+    },
+    ...[ONE, THREE].flatMap((start) =>
+        [FILE, "/etc/k0s/other.yaml"].map((path) => ({
+            title: `the first of ${start.cp} gets its old keys back if it cannot read Secrets with ${path}`,
+            start,
+            async play(scene: Scene) {
+                await encryptWith(scene, [KMS]);
+                const since = scene.sim.now;
+                const errors = await scene.tryUp(withKeys([OTHER_KMS], { path }));
+                assert.match(errors, /no longer reads Secrets: .*failed to decrypt DEK[^]*k0s runs with them/);
+                assert.ok(scene.sim.now - since < 120, `${scene.sim.now - since} s`);
+                assert.deepEqual(
+                    [new Set(filesOf(scene)), holdersOf(scene, "other")],
+                    [new Set([fileWith([KMS])]), []],
+                );
+                assertReadable(scene);
+                await scene.up(withKeys([KMS]));
+            },
+        })),
+    ),
+    {
+        title: "the next run restores the keys after a kill",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KMS]);
+            scene.once(isRestart, () => scene.sim.world.clock.after(0.5, scene.kill));
+            await scene.tryUp(withKeys([OTHER_KMS]));
+            await scene.wait(30);
+            await scene.up(withKeys([KMS]));
+            assert.match(scene.warnings, /has failed to read Secrets since an interrupted change/);
+            assertReadable(scene);
+        },
+    },
+    {
+        title: "a rollback keeps the new file once a value was written with its key",
+        start: ONE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            scene.once(isRestart, () => scene.sim.world.clock.after(10, () => writeSecret(scene, "new")));
+            const args = { "enable-admission-plugins": "AlwaysDeny" };
+            const errors = await scene.tryUp(withKeys([KEY2, KEY1], { args }));
+            assert.match(errors, /k0s runs with them. Values were written with aescbc:key2: keep that key/);
+            assert.match(scene.warnings, /encryption.yaml is not rolled back, because values were written with/);
+            assertReadable(scene);
+        },
+    },
+    {
+        title: "a restart that loads a manual edit of the keys is reported with its cause",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            for (const { host } of controllersOf(scene)) host.files.write(FILE, fileWith([KEY2]), 0o600);
+            const errors = await scene.tryUp(withKeys([KEY1], { trigger: "again" }));
+            assert.match(errors, /no longer reads Secrets: .*no matching prefix found/);
+        },
+    },
+]);
