@@ -71,7 +71,8 @@ export function generateProgram(
         comment(
             `Converted from ${file.name}. \`pulumi up\` adopts these nodes: it records ownership and restarts nothing.`,
         ),
-        comment('Remove `adopt: "required"` from a host that has yet to join.'),
+        comment("From then on, deleting a resource or giving it another machine drains its node and ERASES it."),
+        comment('`adopt: "required"` refuses a blank host. Delete it before you add or replace a node.'),
         ...warningCommentsFor(WHOLE_FILE),
         ...expressions.preamble(),
         code``,
@@ -79,6 +80,11 @@ export function generateProgram(
         ...resources,
     ];
     return lines.map(({ source }) => `${source}\n`).join("");
+}
+
+/** Whether the naming scheme matters for this file. */
+export function hasUnnamedHost({ hostList }: HostsFile): boolean {
+    return hostList.hosts.some(({ name }) => name === undefined);
 }
 
 const WHOLE_FILE = "";

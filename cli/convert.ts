@@ -1,11 +1,16 @@
 import { dirname, isAbsolute, relative, sep } from "node:path";
 import { loadHostsFile } from "../provider/hosts-file/read";
 import type { Command } from "./command";
-import { generateProgram } from "./convert-program";
+import { generateProgram, hasUnnamedHost } from "./convert-program";
 import { OVERRIDE_OPTIONS, overridesFromFlags } from "./load-nodes";
 import { EXIT } from "./terminal";
 
-export const convert: Command = (program, { stdout }, recordExit) =>
+const POSITION_WARNING =
+    "resources are named by position (c1, w1). If you delete a host from the file and convert it again, the later " +
+    "names shift to other machines. For a new stack, use --names address. For a stack that already has these names, " +
+    "keep them with --names position.";
+
+export const convert: Command = (program, { stdout, stderr }, recordExit) =>
     program.command(
         "convert <file>",
         "Print a Pulumi program that adopts the nodes in a hosts file",
@@ -19,7 +24,7 @@ export const convert: Command = (program, { stdout }, recordExit) =>
                 .options(OVERRIDE_OPTIONS)
                 .option("names", {
                     choices: ["address", "position"] as const,
-                    default: "position" as const,
+                    defaultDescription: "position",
                     describe: "Name resources by address, which survives edits of the file, or by position (c1, w1)",
                 }),
         recordExit(async ({ file, names, ...flags }) => {
@@ -29,14 +34,9 @@ export const convert: Command = (program, { stdout }, recordExit) =>
             const directory = portablePath(".", dirname(file));
             // `keepsPlaceholders` leaves environment variables unexpanded, so that the generated program looks them
             // up.
-            stdout.write(
-                generateProgram(
-                    loadHostsFile(file, { ...overrides, keepsPlaceholders: true }),
-                    directory,
-                    overrides,
-                    names,
-                ),
-            );
+            const hostsFile = loadHostsFile(file, { ...overrides, keepsPlaceholders: true });
+            stdout.write(generateProgram(hostsFile, directory, overrides, names));
+            if (names === undefined && hasUnnamedHost(hostsFile)) stderr.write(`warning: ${POSITION_WARNING}\n`);
             return EXIT.success;
         }),
     );

@@ -74,7 +74,8 @@ describe("pulumi-mke", function () {
         const programs = new Map<string, string>();
         for (const [name, text] of Object.entries({ k0sctl: K0SCTL, mke4: MKE4 })) {
             writeFileSync(folder.file(`${name}.yaml`), text);
-            const { code, stdout, stderr } = await pulumiMke(["convert", folder.file(`${name}.yaml`)]);
+            const args = ["convert", folder.file(`${name}.yaml`), "--names", "position"];
+            const { code, stdout, stderr } = await pulumiMke(args);
             assert.deepEqual([code, stderr], [0, ""]);
             programs.set(`${name}-converted.ts`, stdout);
         }

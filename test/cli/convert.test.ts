@@ -234,6 +234,21 @@ describe("converting a file", () => {
         assert.deepEqual(namesIn(await converted([c1, w1, w2, named])), ["c1", "w1", "w2", "gpu"]);
     });
 
+    it("warns of names by position, unless --names is given or the file names every host", async () => {
+        const stderrOf = async (entry: string, ...flags: string[]): Promise<string> => {
+            writeFileSync(folder.file("hosts.yaml"), `controllers: [${entry}]`);
+            return (await pulumiMke(["convert", folder.file("hosts.yaml"), ...flags])).stderr;
+        };
+        assert.match(await stderrOf("192.0.2.1"), /^warning: resources are named by position.*--names address/);
+        for (const names of ["address", "position"]) assert.equal(await stderrOf("192.0.2.1", "--names", names), "");
+        assert.equal(await stderrOf("{ host: 192.0.2.1, name: first }"), "");
+    });
+
+    it("states in the program that deleting a resource erases its node", async () => {
+        const program = await converted(["role: controller, ssh: { address: 192.0.2.1 }"]);
+        assert.match(program, /^\/\/ .*deleting a resource .*ERASES/m);
+    });
+
     it("uses the SSH agent if keyPath is a public key, judging by the content if the file exists", async () => {
         writeFileSync(folder.file("public"), "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 user@host\n");
         writeFileSync(folder.file("private.pub"), KEY);
