@@ -8,4 +8,4 @@ drift:
     PULUMI_STACK: prod # and in the settings of the project, masked: PULUMI_ACCESS_TOKEN
   script:
     - npm ci
-    - pulumi stack export --show-secrets | npx --no-install pulumi-mke inspect -
+    - pulumi refresh --preview-only --non-interactive --expect-no-changes

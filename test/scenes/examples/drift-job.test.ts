@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "mocha";
+import { describe, it } from "mocha";
 import { parse } from "yaml";
+import { commandsOf } from "../../docs/blocks";
 import { root } from "../../world/support/root";
 import { describeEngine } from "../e2e/scene";
 import { textOf } from "./example";
@@ -15,15 +16,19 @@ interface GitLabPipeline {
     readonly drift: { readonly script: readonly string[] };
 }
 
-describeEngine("the example of a drift job", (start) => {
-    it("fails on GitHub and on GitLab where a node is not as described, and says what an up would do @long", async () => {
+describe("the example of a drift job", () => {
+    it("runs the commands of the guide, on GitHub and on GitLab", () => {
         const github = parse(textOf("drift-job", ".github/workflows/drift.yml")) as GitHubWorkflow;
         const gitlab = parse(textOf("drift-job", ".gitlab-ci.yml")) as GitLabPipeline;
         const commands = github.jobs.drift.steps.flatMap(({ run }) => run ?? []);
         assert.deepEqual(gitlab.drift.script, commands);
-        const [install, look = "", ...others] = commands;
-        assert.deepEqual([install, others], ["npm ci", []]);
+        assert.deepEqual(commands, commandsOf("docs/guides/drift-in-ci.md").slice(0, 2));
+    });
+});
 
+describeEngine("inspecting a stack export", (start) => {
+    it("fails if a node has drifted, and names the drift @long", async () => {
+        const look = commandsOf("docs/cli.md").find((command) => command.endsWith("inspect -")) ?? assert.fail();
         const { sim, engine, program } = await start(["w1"]);
         sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));

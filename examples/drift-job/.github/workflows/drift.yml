@@ -12,7 +12,7 @@ jobs:
         with: { node-version: 22, cache: npm }
       - uses: pulumi/actions@v6
       - run: npm ci
-      - run: pulumi stack export --show-secrets | npx --no-install pulumi-mke inspect -
+      - run: pulumi refresh --preview-only --non-interactive --expect-no-changes
         env:
           PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
           PULUMI_STACK: prod
