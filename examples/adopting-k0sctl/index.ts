@@ -1,6 +1,6 @@
 import { hostsFromFile, MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 
-// A host that is no node yet is an error: this program adopts, and joins nobody.
+// `adopt` refuses blank hosts, and `protect` refuses removals. Once the nodes are adopted, drop both to allow changes.
 const there = { defaults: "v1", adopt: "required" } as const;
 const { controllers, workers } = hostsFromFile("k0sctl.yaml", { strict: true });
 

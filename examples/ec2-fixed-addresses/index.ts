@@ -14,7 +14,7 @@ export const { members, drift } = new MkeControlPlane(
         bootstrap: true,
         k0s: { version: "v1.36.3+k0s.2" },
         strategy: "in-place",
-        // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+        // Encrypted. A CI runner is deleted, so upload this directory after every run, as ec2-nodes' workflows do.
         backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
         machine: (name, options, privateIp) => {
             const args = {

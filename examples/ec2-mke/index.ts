@@ -37,7 +37,7 @@ export const { members, drift } = new MkeControlPlane("controller", {
     hosts: zones,
     cluster: { id: config.require("clusterId") },
     hooks,
-    // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+    // Encrypted. A CI runner is deleted, so upload this directory after every run, as ec2-nodes' workflows do.
     backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
     machine: (name, options, zone) => {
         // A zone keeps the controller that mkectl installed until its setting is removed.

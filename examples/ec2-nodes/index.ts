@@ -6,7 +6,7 @@ import { connectivity, securityGroup, subnets, vpcId, zones } from "./network";
 
 const config = new pulumi.Config();
 const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
-// Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+// Encrypted. The workflows upload this directory after every run, because a CI runner is deleted.
 const backup = { directory: "backups", passphrase: config.requireSecret("backupPassphrase") };
 
 const balancer = createBalancer({
@@ -17,12 +17,7 @@ const balancer = createBalancer({
     ports: { 6443: 6443, 8132: 8132, 9443: 9443 },
 });
 
-function instance(
-    name: string,
-    zone: string,
-    instanceType: string,
-    options?: pulumi.CustomResourceOptions,
-): aws.ec2.Instance {
+function instance(name: string, zone: string, instanceType: string): aws.ec2.Instance {
     const args = {
         ami: config.require("ami"),
         instanceType,
@@ -33,18 +28,18 @@ function instance(
         sourceDestCheck: false,
         rootBlockDevice: { volumeSize: 50 },
     };
-    return new aws.ec2.Instance(name, args, options);
+    // EC2 applies these changes by stopping the instances: all at once, and without a drain.
+    const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
+    return new aws.ec2.Instance(name, args, { replaceOnChanges });
 }
-
-// EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
-const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 
 const controllers = zones.map((zone) => {
     const name = `controller-${zone}`;
     const type = config.get("controllerType") ?? "m6i.xlarge";
-    return { name, host: instance(name, zone, type, { replaceOnChanges }).privateIp };
+    return { name, host: instance(name, zone, type).privateIp };
 });
-const cluster = { controllers: controllers.map(({ host }) => host), connection, minControllers: zones.length };
+// Not `zones.length`: a list that is shortened by mistake would lower its own limit.
+const cluster = { controllers: controllers.map(({ host }) => host), connection, minControllers: 3 };
 const shared = { defaults: "v1", connection, cluster } as const;
 
 for (const { name, host } of controllers) {

@@ -47,7 +47,7 @@ const controlPlane = new MkeControlPlane(
         k0s: { version: "v1.36.3+k0s.2" },
         k0sConfig: { spec: { api: { externalAddress: balancer.dnsName } } },
         hooks,
-        // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+        // Encrypted. A CI runner is deleted, so upload this directory after every run, as ec2-nodes' workflows do.
         backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
         machine: (name, options, zone) => {
             const type = config.get("controllerType") ?? "m6i.xlarge";

@@ -14,6 +14,7 @@ interface Declared {
 async function declaredBy(
     example: string,
     optional: readonly string[] = [],
+    source = textOf(example),
 ): Promise<{ of: (types: RegExp) => Declared[]; settings: string[] }> {
     const declared: Declared[] = [];
     const settings: string[] = [];
@@ -44,19 +45,23 @@ async function declaredBy(
     }
     const output = { apply: (): undefined => undefined };
     const Instance = classOf("Instance");
-    await projectOf(example, {
-        ...cloudPackages(classOf, {
-            ec2: { Instance, getInstancesOutput: () => ({ ids: output }) },
-            compute: { Instance },
-        }),
-        "@pulumi/pulumi": { Config, all: () => output },
-        "pulumi-mke": Object.fromEntries(
-            ["MkeControlPlane", "MkeWorkerPool", "MkeControllerNode", "MkeWorkerNode"].map((type) => [
-                type,
-                classOf(type),
-            ]),
-        ),
-    })();
+    await projectOf(
+        example,
+        {
+            ...cloudPackages(classOf, {
+                ec2: { Instance, getInstancesOutput: () => ({ ids: output }) },
+                compute: { Instance },
+            }),
+            "@pulumi/pulumi": { Config, all: () => output },
+            "pulumi-mke": Object.fromEntries(
+                ["MkeControlPlane", "MkeWorkerPool", "MkeControllerNode", "MkeWorkerNode"].map((type) => [
+                    type,
+                    classOf(type),
+                ]),
+            ),
+        },
+        source,
+    )();
     const of = (types: RegExp): Declared[] => {
         const found = declared.filter(({ type }) => types.test(type));
         assert.notEqual(found.length, 0, `${example} declares no ${types.source}`);
@@ -104,6 +109,18 @@ describe("the networks of the cloud examples", () => {
                 network.length + 3,
             );
         }
+    });
+
+    it("ec2-nodes keeps its minControllers if a zone is dropped", async () => {
+        const { of } = await declaredBy(
+            "ec2-nodes",
+            [],
+            textOf("ec2-nodes").replace("const config", "zones.pop(); $&"),
+        );
+        const limits = of(/^MkeControllerNode$/).map(
+            ({ args }) => (args["cluster"] as { minControllers: number }).minControllers,
+        );
+        assert.deepEqual(limits, [3, 3]);
     });
 
     it("ec2-mke only attaches instances to the existing balancer", async () => {

@@ -71,7 +71,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         });
     }
 
-    it("ec2-nodes adopts a first controller as its README describes, and replaces all machines for a new image @long", async () => {
+    it("ec2-nodes adopts a first controller as its README describes, replaces all machines for a new image, and a worker for a new type @long", async () => {
         const scene = await start([], { isBlank: true });
         const { sim, engine } = scene;
         cloud = await Cloud.start(sim, "c1");
@@ -93,6 +93,10 @@ describeEngine("the examples with machines of a cloud", (start) => {
             cloud.ended.map(({ left }) => left),
             [[], [], [], [], []],
         );
+
+        await engine.configure({ "mke:workerType-a": "huge" });
+        await engine.up(program);
+        assert.deepEqual([cloud.ended.slice(5).map(({ left }) => left), cloud.disrupted], [[[]], []]);
     });
 
     it("ec2-mke adopts three controllers, and replaces them with instances in MkeConfig too @long", async () => {

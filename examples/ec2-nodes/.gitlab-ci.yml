@@ -1,0 +1,57 @@
+# Also set BACKUP_BUCKET and the masked PULUMI_ACCESS_TOKEN in the project's CI/CD variables.
+variables:
+  PULUMI_STACK: prod
+  UNLOCK:
+    description: Release the stack's lock first. Only if no update is running anywhere
+    value: "false"
+    options: ["false", "true"]
+  PULUMI_MKE_REMOVE_UNREACHABLE:
+    description: Dead hosts to remove from the cluster, separated by commas
+    value: ""
+    expand: false
+
+default:
+  # Must reach port 22 of every host.
+  tags: [datacenter]
+  # Includes Node.js and the AWS CLI.
+  image: { name: pulumi/pulumi, entrypoint: [""] }
+
+preview:
+  # The job runs the merge request's code with the stack's SSH keys: no forks, and only when started by hand.
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_MERGE_REQUEST_PROJECT_ID
+      when: manual
+  environment: preview
+  resource_group: preview-$CI_MERGE_REQUEST_IID
+  interruptible: true
+  script:
+    - npm ci
+    - pulumi preview --refresh --diff --non-interactive
+
+up:
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && ($CI_PIPELINE_SOURCE == "push" || $CI_PIPELINE_SOURCE == "web")
+  environment: prod
+  # A later job waits for this one.
+  resource_group: up-prod
+  interruptible: false
+  # The default of one hour would kill a long replacement.
+  timeout: 6h
+  script:
+    # The newest commit, also when an old job is retried: its program would erase the nodes added since.
+    - git fetch "$CI_REPOSITORY_URL" "$CI_DEFAULT_BRANCH"
+    - git checkout --detach FETCH_HEAD
+    - npm ci
+    # Check that backups can be stored.
+    - date | aws s3 cp - "s3://${BACKUP_BUCKET:?}/$PULUMI_STACK/last-run"
+    # `pulumi cancel` cannot tell a killed run's lock from that of a running update.
+    - if [ "$CI_PIPELINE_SOURCE" = web ] && [ "$UNLOCK" = true ]; then pulumi cancel --yes; fi
+    - pulumi up --refresh --yes --non-interactive
+    # Here too, because an error in `after_script` does not fail the job.
+    - &store-backups test ! -d backups || aws s3 cp backups "s3://$BACKUP_BUCKET/$PULUMI_STACK/" --recursive --exclude '*' --include '*.age'
+    # Only after a successful update, which needs them to find the nodes that a killed run has joined.
+    - pulumi refresh --clear-pending-creates --yes --non-interactive
+  # Also runs after a failure or a cancellation.
+  after_script:
+    - if [ "$CI_JOB_STATUS" = success ]; then exit 0; fi
+    - *store-backups
