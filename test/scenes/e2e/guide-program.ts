@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -15,6 +16,13 @@ export function guideProgram(page: string, words: string): string {
         throw new Error(`${page} has ${program === undefined ? "no program" : "several programs"} with "${words}"`);
     }
     return program;
+}
+
+/** Applies a guide's `diff` block to a program. */
+export function applyDiff(text: string, diff: string): string {
+    const without = (sign: string): string => diff.replace(new RegExp(`^[${sign}].*\n`, "gm"), "").replace(/^./gm, "");
+    assert.ok(text.includes(without("+")), `the program lacks:\n${without("+")}\nIt is:\n${text}`);
+    return text.replace(without("+"), without("-"));
 }
 
 /** Runs it, with these modules in place of those that it imports; what it exports are the stack's outputs. */

@@ -17,7 +17,7 @@ import type { Simulation } from "../../world/sim";
 import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { mkectlApply, type SimMke } from "../../world/sim/mke";
 import { ENCRYPTION_CONFIG, PROFILES } from "../../world/support/mkectl";
-import { asProgram } from "../e2e/guide-program";
+import { applyDiff, asProgram } from "../e2e/guide-program";
 import { writesIn } from "../e2e/scene";
 
 const GUIDE = "docs/guides/starting-with-mke.md";
@@ -210,10 +210,4 @@ class Terminal {
 
 function isExport(command: string): boolean {
     return command.startsWith(EXPORT);
-}
-
-function applyDiff(text: string, diff: string): string {
-    const without = (sign: string): string => diff.replace(new RegExp(`^[${sign}].*\n`, "gm"), "").replace(/^./gm, "");
-    assert.ok(text.includes(without("+")), `the program lacks:\n${without("+")}\nIt is:\n${text}`);
-    return text.replace(without("+"), without("-"));
 }
