@@ -37,8 +37,10 @@ interface GitLabJob {
     readonly after_script?: readonly string[];
 }
 
-const GITHUB = (parse(textOf("ec2-nodes", ".github/workflows/pulumi.yml")) as { jobs: Record<JobName, GitHubJob> })
-    .jobs;
+const { jobs: GITHUB, defaults } = parse(textOf("ec2-nodes", ".github/workflows/pulumi.yml")) as {
+    readonly jobs: Record<JobName, GitHubJob>;
+    readonly defaults?: { readonly run: { readonly shell?: string } };
+};
 const GITLAB = parse(textOf("ec2-nodes", ".gitlab-ci.yml")) as Record<JobName, GitLabJob>;
 
 /** `aws s3 cp`, from standard input or with the one filter that the workflows use. */
@@ -86,7 +88,7 @@ class Runner {
             };
             if (run === undefined || !(conditions[condition] ?? assert.fail(condition))) continue;
             const expanded = Object.fromEntries(Object.entries(env).map(([name, value]) => [name, expand(value)]));
-            if (!(await this.step(expand(run), expanded))) isOk = false;
+            if (!(await this.step(expand(run), expanded, defaults?.run.shell === "bash"))) isOk = false;
         }
         return isOk;
     }
@@ -104,14 +106,14 @@ class Runner {
     }
 
     /** The file `pid` names the step's entry process, which alone receives the signal of a cancellation. */
-    private async step(script: string, env: Env): Promise<boolean> {
+    private async step(script: string, env: Env, hasPipefail = true): Promise<boolean> {
         writeFileSync(this.file("step"), script);
         const all = { RUNNER: this.folder, BACKUP_BUCKET: "bucket", GITHUB_STEP_SUMMARY: this.file("summary"), ...env };
         const { status } = await this.shell(
             `export ${Object.entries(all)
                 .map(([name, value]) => `${name}=${quote(value)}`)
                 .join(" ")}
-            echo $$ >"$RUNNER/pid"; PATH=$RUNNER/bin:$PATH exec bash -eo pipefail "$RUNNER/step" >&2`,
+            echo $$ >"$RUNNER/pid"; PATH=$RUNNER/bin:$PATH exec bash -e${hasPipefail ? "o pipefail" : ""} "$RUNNER/step" >&2`,
         );
         return status === 0;
     }
