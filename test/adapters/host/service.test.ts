@@ -27,6 +27,24 @@ describeWithBothToolsets("the scripts for the k0s service", () => {
         assert.deepEqual(seen, ["--no-ask-password stop k0sworker.service", "containerd-shim-runc-v2 lives"]);
     });
 
+    it("kill a kubelet that runs from a data directory behind a symbolic link", () => {
+        const { exitCode, seen, stderr } = runInNamespace(
+            "service",
+            { ACTION: "stop", SERVICE: "k0sworker" },
+            `mkdir -p /run/systemd/system /var/lib/disk/bin
+            ln -s disk /var/lib/link
+            printf '#!/bin/sh\\necho loaded\\n' >/run/fake/systemctl
+            chmod +x /run/fake/systemctl
+            echo 'ExecStart=/usr/local/bin/k0s "worker" "--data-dir=/var/lib/link"' >/etc/systemd/system/k0sworker.service
+            cp "$(command -v sleep)" /var/lib/link/bin/kubelet
+            /var/lib/link/bin/kubelet 300 </dev/null >/dev/null 2>&1 &
+            echo $! >/run/kubelet
+            until [ "$(readlink /proc/$!/exe)" = /var/lib/disk/bin/kubelet ]; do :; done`,
+            `grep -q 'State:.[RSD]' "/proc/$(cat /run/kubelet)/status" 2>/dev/null && kill "$(cat /run/kubelet)" || echo ended`,
+        );
+        assert.deepEqual([exitCode, seen], [0, ["ended"]], stderr);
+    });
+
     it("kill what remains in the service's cgroup, with v1 and v2, but nothing in a pod's cgroup", () => {
         const places = {
             v2: "system.slice/k0sworker.service",

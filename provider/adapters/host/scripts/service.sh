@@ -82,7 +82,9 @@ stop_rest() {
     ended 25 || fail "still running after SIGKILL: $(names_remaining)"
 }
 
-bin=$(data_dir_of_service)/bin
+# /proc shows executables by their real paths. A link in place of bin is not followed: it may lead to other programs.
+data_dir=$(data_dir_of_service)
+bin=$(readlink -f -- "$data_dir" 2>/dev/null || printf '%s' "$data_dir")/bin
 killer=
 if [ "$ACTION" = end ]; then
     ACTION=stop
