@@ -1,4 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
+import { posix } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { BackupArchive, BackupRequest } from "../../adapters/host";
@@ -67,8 +68,9 @@ export async function backUpOnHelper(
 }
 
 /** Location and size, for the log. */
-export function describeArchive({ host, path, size }: StoredArchive): string {
-    return `${host === undefined ? "" : `${urlHost(host.address)}:`}${path} (${formatMiB(size)})`;
+export function describeArchive({ host, path, size, bundles: [bundle] = [] }: StoredArchive): string {
+    const note = bundle ? `; its image bundles are beside it, so copy ${posix.dirname(bundle.path)} with it` : "";
+    return `${host === undefined ? "" : `${urlHost(host.address)}:`}${path} (${formatMiB(size)}${note})`;
 }
 
 /**

@@ -157,6 +157,14 @@ describe("the first backup of a run", () => {
         assert.deepEqual(run.spared, [undefined, FIRST, FIRST]);
     });
 
+    it("names the directory of the image bundles that lie beside it", async () => {
+        const run = new Run();
+        const stored = (path: string) => ({ path, size: CONTENT.length, sha256: SHA256 });
+        const archive = { ...stored("/backups/first"), missingFiles: [], bundles: [stored("/backups/bundles/1.tar")] };
+        await backUpBefore(run.operation({ helper: { backUp: async () => archive } }), "upgrade");
+        assert.match(run.lines.join("\n"), /backups\/first .*copy \/backups\/bundles with it/);
+    });
+
     it("takes its image bundles along, and is kept even if one of them does not fit", async () => {
         const run = new Run();
         const stored = (path: string) => ({ path, size: CONTENT.length, sha256: SHA256 });
