@@ -30,7 +30,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     pipelines: ["effects", "stages", "decide", "cluster", "adapters", "lock"],
     inputs: [],
     state: ["inputs"],
-    run: ["state"],
+    run: ["decide", "state"],
     "hosts-file": ["inputs", "adapters"],
     inspect: ["operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run", "hosts-file"],
     restore: ["operations", "pipelines", "stages", "decide", "cluster", "adapters", "lock"],

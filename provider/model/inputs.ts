@@ -127,6 +127,18 @@ export interface DrainInputs {
     readonly rules?: readonly DrainRule[];
 }
 
+/** The `drain` settings of an operation. */
+export interface DrainSettings extends DrainInputs {
+    /**
+     * Not an input, and never stored. For the removal of a deleted resource: what the "move" rules of each remaining node
+     * of its kind select. Unset if the removal can inherit no rule.
+     */
+    readonly inheritedMoves?: readonly (readonly RuleScope[])[];
+}
+
+/** The pods and claims that a rule selects. */
+export type RuleScope = Pick<DrainRule, "namespace" | "selector">;
+
 /** How a drain treats the pods and local volumes of one application. */
 export interface DrainRule {
     /** Default: all namespaces. */
@@ -285,7 +297,7 @@ export interface NodeInputs {
      * merges it over the node's own configuration.
      */
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
-    readonly drain: DrainInputs;
+    readonly drain: DrainSettings;
     /** Workers only. */
     readonly pool?: PoolInputs;
     readonly hooks: HookInputs;

@@ -24,6 +24,7 @@ import { readStoredResources } from "../operations/reconcile/stored-outputs";
 import { containsCiphertext } from "../model/program/stack-state";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
+import type { Run } from "../run/run";
 import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
@@ -109,7 +110,7 @@ export async function checkDelete(
             clusterId,
             component,
             drain: isDrainKnown ? inputs.drain : undefined,
-            hasCertainLosses: isDrainKnown,
+            hasCertainLosses: isDrainKnown && !(inputs.drain.inheritedMoves && hasUnknownDrain(run, clusterId)),
             hasExactSettings:
                 isSelected &&
                 stored !== undefined &&
@@ -139,6 +140,10 @@ export async function checkDelete(
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
         await report.checkDrain(connection.kube, drain, { earlierSteps: [], isTentative: true });
     });
+}
+
+function hasUnknownDrain(run: Run, clusterId: string): boolean {
+    return run.declarationsIn(clusterId).some(({ inputs }) => containsUnknown(inputs["drain"]));
 }
 
 /** The control plane or worker pool to which both nodes belong, if any. */

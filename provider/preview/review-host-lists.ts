@@ -14,13 +14,22 @@ import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
 import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
+import type { NodeKind } from "../model/inputs";
 import { type RawObject, asString, containsUnknown, stringify } from "../model/raw-object";
 import { takeInventory } from "../decide/inventory/inventory";
 import type { StoredNode, StoredNodes } from "../decide/inventory/stored-nodes";
 import { listStandings } from "../decide/inventory/standings";
 import { hostsToNodes } from "../model/program/declared-node-index";
-import { type DeclaredGroup, parseManifest, MANIFEST_INPUT, type Standings } from "../model/program/manifest";
+import {
+    type DeclaredGroup,
+    type DeclaredNode,
+    parseManifest,
+    MANIFEST_INPUT,
+    type Standings,
+} from "../model/program/manifest";
 import { parseOwner, buildUrn, nodeKey } from "../model/program/owner";
+import { isTargeted } from "../model/program/pulumi-command";
+import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { declaredOf, readStoredNodes } from "../operations/inventory/lists";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
@@ -51,8 +60,8 @@ export class HostListReview {
     /** The stored groups that have not been compared, because the program may yet declare one of their nodes. */
     private readonly undecidedGroups = new Set<StoredGroup>();
     private readonly reportedFindings = new Set<string>();
-    /** The groups with departures that `afterCheck` has not returned yet. */
-    private readonly pendingChanges = new Set<GroupChange>();
+    /** The groups with departures that `afterCheck` has not returned yet, each with the inputs that revealed it. */
+    private readonly pendingChanges = new Map<GroupChange, RawObject>();
     /** The inputs of the most recently checked node of each component, by the component's prefix. */
     private readonly inputsByComponent = new Map<string | undefined, RawObject>();
     /** The IDs of the resources that the program no longer declares, by host address. */
@@ -81,7 +90,7 @@ export class HostListReview {
         if (!isNewResource) this.reportStandaloneControllers(olds, inputs);
         const isLast = this.repeats.length > 0 && program.nodes().every(({ progress }) => progress !== "declared");
         const repeats = isLast ? this.repeats.splice(0) : [];
-        const deletes = [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
+        const deletes = [...this.pendingChanges].flatMap((pending) => this.takePendingDeletes(...pending));
         this.repeats.push(...deletes);
         return [...repeats, ...deletes];
     }
@@ -115,17 +124,24 @@ export class HostListReview {
      *
      * The inputs of a deleted node are not available, so each delete borrows the inputs of a node that remains in the
      * same component. Pulumi checks nodes in any order, so the delete stays pending until such a node is checked. If
-     * the group has no remaining node, the delete borrows `fallbackInputs`.
+     * the group has no remaining node, the delete borrows `fallbackInputs`. It then inherits settings from the other
+     * nodes of its kind, and stays pending until all of those are checked.
      */
     private takePendingDeletes(change: GroupChange, fallbackInputs: RawObject): PlannedChange[] {
         const { storedGroup, currentGroup, departures } = change;
         const hasRemainingNode = currentGroup?.isComponent === true && currentGroup.hosts.length > 0;
         const remainingNodeInputs = hasRemainingNode ? this.inputsByComponent.get(currentGroup.prefix) : fallbackInputs;
-        if (remainingNodeInputs === undefined) return [];
+        if (remainingNodeInputs === undefined || (!hasRemainingNode && this.awaitsCheck(storedGroup.kind))) return [];
         this.pendingChanges.delete(change);
         const component = this.run.program.componentOf(parseResourceId(remainingNodeInputs));
         requireMinControllers(change, component?.minControllers);
         return departures.map((node) => ({ action: "delete", kind: storedGroup.kind, ...node, remainingNodeInputs }));
+    }
+
+    /** A targeted run may never check the other nodes. */
+    private awaitsCheck(kind: NodeKind): boolean {
+        const isUnchecked = (node: DeclaredNode): boolean => node.kind === kind && node.progress === "declared";
+        return this.run.program.nodes().some(isUnchecked) && !isTargeted(readPulumiCommand());
     }
 
     /**
@@ -164,7 +180,7 @@ export class HostListReview {
                 change,
                 hasDepartures && hasUnprotectedVolumes(change, [...this.storedGroups.values()], declared.groups),
             );
-            if (hasDepartures) this.pendingChanges.add(change);
+            if (hasDepartures) this.pendingChanges.set(change, inputs);
         }
         return changes
             .flatMap(({ storedGroup }) => storedGroup.nodes)

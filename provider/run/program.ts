@@ -382,22 +382,9 @@ export class Program {
         );
     }
 
-    /** The `timeouts` inputs, without defaults, of the node's resource, or else of those that may be in its cluster. */
-    explicitTimeouts(node: NodeResourceId, clusterId: string | undefined): RawObject[] {
-        const own = this.findDeclaredEntry(node);
-        return (own === undefined ? [...this.entries.values()] : [own])
-            .filter((entry) => entry.isDeclared && (entry.clusterId ?? clusterId) === clusterId)
-            .flatMap(({ checked }) => (checked === undefined ? [] : [checked.timeouts]));
-    }
-
-    /** The `drain` inputs of the checked resources, without defaults. A strict component counts even if unchecked. */
-    declaredDrains(): { readonly kind: NodeKind; readonly clusterId: string | undefined; readonly drain: RawObject }[] {
-        const checkedDrains = [...this.entries.values()].flatMap(({ kind, clusterId, checked, isDeclared }) =>
-            isDeclared && checked ? { kind, clusterId, drain: checked.drain } : [],
-        );
-        const strictGroups = this.groups().filter(({ isStrict }) => isStrict);
-        const drain = { protection: "strict" };
-        return [...checkedDrains, ...strictGroups.map(({ kind }) => ({ kind, clusterId: undefined, drain }))];
+    /** What the program specifies for the node's resource. Undefined until the engine has checked that resource. */
+    declarationOf(node: NodeResourceId): Pick<CheckRecord, "inputs" | "drain" | "timeouts"> | undefined {
+        return this.findDeclaredEntry(node)?.checked;
     }
 
     /**

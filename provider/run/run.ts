@@ -2,26 +2,19 @@ import type { RunBackups } from "../model/recovery/backups";
 import type { DrainMemory } from "../model/drains/drain-memory";
 import type { RemovalContext } from "../model/program/manifest";
 import type { KnownNode } from "../model/outputs";
-import { isMissing, type RawObject } from "../model/raw-object";
+import { isMissing, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { FinishedChange } from "../model/settings/restore-point";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
-import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
+import { type Declaration, removalSettings } from "../decide/removal/removal-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
 import { KnownJoinTokens } from "./join-tokens";
 import { parseControllers, KnownControllers } from "./known-controllers";
 import { KnownOutputs } from "./known-outputs";
-import {
-    unreachableHostsFromEnv,
-    RemovalPermissions,
-    withCurrentSettings,
-    withLimitOfPeers,
-    withLockOfPeers,
-    withLongestTimeouts,
-} from "./permissions";
+import { unreachableHostsFromEnv, RemovalPermissions } from "./permissions";
 import { parseResourceId, Program } from "./program";
 import { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
-import { DEFAULT_DRAIN_SECONDS, type DrainInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
+import { DEFAULT_DRAIN_SECONDS, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
@@ -107,58 +100,47 @@ export class Run {
     readonly inFlight = new InFlightOperations();
     private readonly clusters = new Map<string | undefined, ClusterMemory>();
 
-    /**
-     * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
-     * changed a setting such as `drain.timeout` in the same edit, so the current program's settings take precedence.
-     */
+    /** Returns the inputs for removing a node. `decide/removal/removal-settings.ts` has the source of each setting. */
     removalInputs(node: NodeOutputs): NodeInputs {
-        const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
-        // If the user removed the node from a component's `hosts`, the current settings come from that component.
-        const formerComponent = this.program.findComponentThatDropped(node);
-        const peers = this.peersIfDropped(node);
-        const currentInputs =
-            formerComponent === undefined
-                ? withLockOfPeers(withLimitOfPeers(resourceInputs, peers), peers)
-                : withCurrentSettings(resourceInputs, formerComponent.settings);
-        // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
-        const { owner } = this.program.resourceOf(node) ?? node;
-        const component = formerComponent ?? this.program.componentOf({ ...node, owner });
-        const { minControllers = currentInputs.cluster.minControllers } = component ?? {};
-        const inputs: NodeInputs = {
-            ...withLongestTimeouts(currentInputs, this.program.explicitTimeouts(node, node.clusterId)),
-            drain: this.removalDrain(node, currentInputs.drain),
-            cluster: { ...currentInputs.cluster, minControllers },
+        const { program, permissions } = this;
+        const kind = nodeKindOf(node.role);
+        const declared = program.resourceOf(node);
+        const former = program.findComponentThatDropped(node);
+        const stored = permissions.withCurrentCredentials(kind, inputsFromOutputs(node), former?.settings);
+        const resource: Declaration = {
+            ...program.declarationOf(node),
+            inputs: permissions.inputsOf(kind, node.owner),
+            // A Pulumi alias may have renamed the resource, so look up its current ID.
+            minControllers: program.componentOf({ ...node, owner: (declared ?? node).owner })?.minControllers,
+        };
+        const component = former && {
+            inputs: former.settings,
+            drain: objectOrEmpty(former.settings["drain"]),
+            minControllers: former.minControllers,
+        };
+        const dropped = declared === undefined && {
+            component,
+            remaining: this.declarationsIn(node.clusterId),
+            hasStrictComponent: program.groups().some((group) => group.kind === kind && group.isStrict),
+        };
+        return {
+            ...removalSettings(stored, { resource, ...(dropped && { dropped }) }),
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
             // normally deleted last, but it may have died and been removed early.
             ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),
+            // `isGranted`: the host is in PULUMI_MKE_REMOVE_UNREACHABLE, or this run has already removed the node as dead.
+            ...(permissions.isGranted(node) && { onUnreachable: "remove-from-cluster" }),
         };
-        // `isGranted`: the host is in PULUMI_MKE_REMOVE_UNREACHABLE, or this run has already removed the node as dead.
-        return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
     }
 
-    /** If the program has dropped the node's resource, the inputs of the nodes that may be in its cluster. */
-    private peersIfDropped(node: NodeOutputs): RawObject[] {
-        if (this.program.resourceOf(node) !== undefined) return [];
-        return this.program.checkedInputs().filter(({ cluster }) => {
-            const hosts = parseControllers(cluster, []).map(({ host }) => host);
-            return (this.controllers.findClusterId(hosts) ?? node.clusterId) === node.clusterId;
-        });
-    }
-
-    /** The `drain` settings for removing a node, given its stored settings. */
-    removalDrain(node: NodeOutputs, stored: DrainInputs): DrainInputs {
-        const { program } = this;
-        const programDrain = program.explicitDrain(node);
-        const isDeclared = program.resourceOf(node) !== undefined;
-        if (programDrain !== undefined) return mergeDrainSettings(stored, programDrain, isDeclared);
-        // Pulumi deletes the node ahead of its machine, before it has shown the resource's current inputs.
-        if (isDeclared) return stored;
-        const inCluster = program
-            .declaredDrains()
-            .filter(({ clusterId = node.clusterId }) => clusterId === node.clusterId);
-        return withRemainingSettings(stored, {
-            sameKind: inCluster.filter(({ kind }) => kind === nodeKindOf(node.role)).map(({ drain }) => drain),
-            all: inCluster.map(({ drain }) => drain),
+    /** What the program specifies for the checked nodes that may be in this cluster. */
+    declarationsIn(clusterId: string | undefined): Declaration[] {
+        return this.program.nodes().flatMap((node) => {
+            const declaration = this.program.declarationOf({ role: node.kind, owner: node.owner });
+            if (declaration === undefined) return [];
+            const hosts = parseControllers(declaration.inputs["cluster"], []).map(({ host }) => host);
+            const id = node.clusterId ?? this.controllers.findClusterId(hosts) ?? clusterId;
+            return id === clusterId ? declaration : [];
         });
     }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
+import { removalSettings } from "../../provider/decide/removal/removal-settings";
 import type { NodeInputs } from "../../provider/model/inputs";
 import { RemovalPermissions } from "../../provider/run/permissions";
 
@@ -20,14 +21,20 @@ const inState = {
     cluster: { controllers: [{ host: "10.0.0.2", connection: old }], minControllers: 1, maxControllers: 7 },
     allowStrandedWorkers: false,
     onUnreachable: "fail",
+    drain: {},
+    timeouts: {},
 } as unknown as NodeInputs;
 
 describe("permissions of a removal", () => {
     let said: RemovalPermissions;
     beforeEach(() => (said = new RemovalPermissions()));
+    const removalInputs = (stored: NodeInputs): NodeInputs =>
+        removalSettings(said.withCurrentCredentials("controller", stored), {
+            resource: { inputs: said.inputsOf("controller", stored.owner) },
+        });
 
     it("are those in state where no program was seen", () => {
-        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
+        assert.deepEqual(removalInputs(inState), inState);
     });
 
     it("are those that the program gives the same resource now", () => {
@@ -36,13 +43,13 @@ describe("permissions of a removal", () => {
             allowStrandedWorkers: true,
             onUnreachable: "remove-from-cluster",
         });
-        const { allowStrandedWorkers, onUnreachable } = said.applyCurrentSettings("controller", inState);
+        const { allowStrandedWorkers, onUnreachable } = removalInputs(inState);
         assert.deepEqual([allowStrandedWorkers, onUnreachable], [true, "remove-from-cluster"]);
     });
 
     it("are taken back by the program too", () => {
         said.remember("controller", { ...inState });
-        const { allowStrandedWorkers } = said.applyCurrentSettings("controller", {
+        const { allowStrandedWorkers } = removalInputs({
             ...inState,
             allowStrandedWorkers: true,
         });
@@ -53,9 +60,9 @@ describe("permissions of a removal", () => {
         const all = { allowStrandedWorkers: true, onUnreachable: "remove-from-cluster" };
         said.remember("controller", { ...all, owner: `${OWNER}x` });
         said.remember("worker", { ...all, owner: OWNER });
-        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
+        assert.deepEqual(removalInputs(inState), inState);
         said.remember("controller", { owner: OWNER, onUnreachable: UNKNOWN });
-        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
+        assert.deepEqual(removalInputs(inState), inState);
     });
 
     it("come with the logins of today, but the host keys in state", () => {
@@ -65,7 +72,7 @@ describe("permissions of a removal", () => {
             { host: "10.0.0.3", connection: now },
         ];
         said.remember("controller", { ...inState, connection: now, cluster: { controllers } });
-        const { connection, cluster } = said.applyCurrentSettings("controller", inState);
+        const { connection, cluster } = removalInputs(inState);
         const expected = { ...now, hostKey: "SHA256:old" };
         assert.deepEqual(connection, expected);
         assert.deepEqual(cluster.controllers, [{ host: "10.0.0.2", connection: expected }]);
@@ -75,8 +82,8 @@ describe("permissions of a removal", () => {
     it("come with the logins in state where the node moved, or where the new ones are not known yet", () => {
         const now = { ...old, privateKey: "new" };
         said.remember("controller", { owner: OWNER, host: "10.0.0.9", connection: now });
-        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
+        assert.deepEqual(removalInputs(inState), inState);
         said.remember("controller", { ...inState, connection: { ...now, privateKey: UNKNOWN }, cluster: {} });
-        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
+        assert.deepEqual(removalInputs(inState), inState);
     });
 });

@@ -90,7 +90,7 @@ function denyIfBelowMinimum(removal: MemberRemoval): QuorumDecision | undefined 
     return remainingHealthy < minControllers
         ? deny(
               `${formatCount(remainingHealthy, "healthy controller")} ${belowLimitText}`,
-              `${RECOVER_OTHERS_ADVICE} Or lower \`cluster.minControllers\`.`,
+              `${RECOVER_OTHERS_ADVICE} Or lower \`cluster.minControllers\`; a deleted resource has its stored limit, so declare it until \`pulumi up\` has stored the new one.`,
           )
         : undefined;
 }

@@ -1,9 +1,12 @@
 /** Applies `drain.rules`. `drain.podSelector` and `drain.deleteLocalData` become rules here, after the user's own. */
-import type { DrainInputs, DrainRule } from "../../model/inputs";
+import type { DrainRule, DrainSettings, RuleScope } from "../../model/inputs";
 import { matchesSelector, parseSelector } from "../../model/drains/selector";
 import type { RecordedWorkload } from "../../model/drains/workloads";
 
-export type RuleSettings = Pick<DrainInputs, "rules" | "podSelector" | "deleteLocalData" | "recreateClaims">;
+export type RuleSettings = Pick<
+    DrainSettings,
+    "rules" | "podSelector" | "deleteLocalData" | "recreateClaims" | "inheritedMoves"
+>;
 
 /** A pod, or a claim that no pod uses. */
 export interface RuleSubject {
@@ -33,13 +36,25 @@ function rulesOf({ rules = [], podSelector, deleteLocalData, recreateClaims }: R
     return all;
 }
 
-function matches({ namespace, selector }: Rule, subject: RuleSubject): boolean {
+function matches({ namespace, selector }: RuleScope, subject: RuleSubject): boolean {
     if ((namespace ?? subject.namespace) !== subject.namespace) return false;
     const requirements = typeof selector === "string" ? parseSelector(selector) : [];
     return requirements !== undefined && matchesSelector(subject.labels ?? {}, requirements);
 }
 
-/** For each field, the first matching rule that sets it decides. */
+/** The remaining nodes agree to move a volume if each has a rule for it, even if these rules are worded differently. */
+function inheritsMove({ inheritedMoves }: RuleSettings, selects: (scope: RuleScope) => boolean): boolean {
+    return inheritedMoves?.every((scopes) => scopes.some(selects)) === true;
+}
+
+export function withoutInheritedMoves<Settings extends RuleSettings>(
+    settings: Settings,
+): Omit<Settings, "inheritedMoves"> {
+    const { inheritedMoves: _, ...own } = settings;
+    return own;
+}
+
+/** For each field, the first matching rule that sets it decides. An inherited move comes last. */
 export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treatment {
     const matching = rulesOf(settings, subject.wasMoved).filter((rule) => matches(rule, subject));
     const first = <Field extends keyof Rule>(field: Field): Rule[Field] | undefined =>
@@ -48,7 +63,7 @@ export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treat
     return {
         pods: first("pods") ?? "evict",
         order: first("order") ?? 0,
-        volumes: first("volumes"),
+        volumes: first("volumes") ?? (inheritsMove(settings, (scope) => matches(scope, subject)) ? "move" : undefined),
         syncCommands: synced === "ready" ? [] : synced,
     };
 }
@@ -63,12 +78,15 @@ export interface ClaimUsers {
 
 /** Whose rules decide for a shared claim. It moves if any user's rule says so, and is discarded only if all running users agree. */
 export function decidingUser(settings: RuleSettings, { main, running, others }: ClaimUsers): RuleSubject {
-    const fateOf = (user: RuleSubject): Treatment["volumes"] => treatmentOf(settings, user).volumes;
-    return (
-        [main, ...running, ...others].find((user) => fateOf(user) === "move") ??
+    const fateOf = (user: RuleSubject): Treatment["volumes"] =>
+        treatmentOf(withoutInheritedMoves(settings), user).volumes;
+    const users = [main, ...running, ...others];
+    const deciding =
+        users.find((user) => fateOf(user) === "move") ??
         [main, ...running].find((user) => fateOf(user) !== "discard") ??
-        main
-    );
+        main;
+    if (fateOf(deciding) !== undefined) return deciding;
+    return users.find((user) => treatmentOf(settings, user).volumes === "move") ?? deciding;
 }
 
 export function staysOnNode(settings: RuleSettings, pod: RuleSubject): boolean {
@@ -84,6 +102,7 @@ export function isStillAwaited(settings: RuleSettings, { namespace, podLabels }:
 }
 
 export function hasVolumeRule(settings: RuleSettings, ...fates: Treatment["volumes"][]): boolean {
+    if (fates.includes("move") && inheritsMove(settings, () => true)) return true;
     return rulesOf(settings).some(({ volumes }) => fates.includes(volumes));
 }
 

@@ -1,11 +1,11 @@
 /** Pulumi has no resource for an abandoned join, so its removal borrows its inputs. */
 import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
+import { longestTimeouts } from "../../decide/removal/removal-settings";
 import { completeInputs } from "../../inputs/check";
 import { listedHostsOf } from "../../inputs/controllers";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { containsCiphertext } from "../../model/program/stack-state";
-import { withLongestTimeouts } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { guessConnection } from "../../run/sibling-connection";
 
@@ -62,8 +62,9 @@ export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): Nod
         onUnreachable: "remove-from-cluster",
     };
     const clusterId = run.controllers.findClusterId(via.cluster.controllers.map((controller) => controller.host));
-    const timeouts = run.program.explicitTimeouts({ role: kind, owner }, clusterId);
-    return withLongestTimeouts(completeInputs(kind, inputs), timeouts);
+    const own = run.program.declarationOf({ role: kind, owner });
+    const complete = completeInputs(kind, inputs);
+    return { ...complete, timeouts: longestTimeouts(complete, own ? [own] : run.declarationsIn(clusterId)) };
 }
 
 function isReadable(value: unknown): boolean {

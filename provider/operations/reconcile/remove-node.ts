@@ -8,6 +8,7 @@
  * - `presumedDeadNode` adds a check: the removal stops if the node turns out to be alive.
  */
 import type { RemovePlan } from "../../decide/plans/plan-types";
+import { drainForHandover } from "../../decide/removal/removal-settings";
 import type { KnownNode } from "../../model/outputs";
 import { type ControllerRemoval, removeController } from "../../pipelines/remove-controller";
 import { removeWorker } from "../../pipelines/remove-worker";
@@ -43,9 +44,10 @@ export function buildRemovalArgs(
     const isMachineMissing = plan.scenario === undefined;
     const hasHealthyEtcdMember = plan.member?.health === "healthy";
     const isForDeadNode = isMachineMissing && !hasHealthyEtcdMember;
+    const inputs = withInheritedProtection(session, facts);
     const operation = {
         ...operationOf(round),
-        inputs: withInheritedProtection(session, facts),
+        inputs: { ...inputs, drain: drainForHandover(inputs.drain, options.handover) },
         isForDeadNode,
         ...overrides,
     };

@@ -5,6 +5,7 @@ import type { Loss, LossKind } from "../../decide/workloads/protection";
 import { formatRule, hasVolumeRule, treatmentOf } from "../../decide/workloads/rules";
 import { LOCK_NAMESPACE } from "../../lock";
 import { parseQualifiedName } from "../../model/drains/workloads";
+import { nodeKindOf } from "../../model/inputs";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
 import { overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
 
@@ -56,7 +57,7 @@ function ruleAdvice({ handover, inputs }: PolicyContext, condition: string, rule
     if (handover?.isAbandoned)
         return `${condition}, declare this node again, put ${list} first in its \`drain.rules\`, store that with \`pulumi up\`, and drop the node.`;
     const edit = `put ${list} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
-    // A node that is no longer in the program has only its stored settings.
+    // A node that is no longer in the program inherits no rule but a move.
     return handover?.isStillDeclared === false
         ? `${condition}, revert the change, ${edit}, store that with \`pulumi up\`, and repeat the change.`
         : `${condition}, ${edit}.`;
@@ -108,14 +109,22 @@ function isWorthMoving({ inputs }: PolicyContext, { isLocal, isMovable, subject,
 }
 
 export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvidence[]): string[] {
-    const rules = volumes
-        .filter((volume) => isWorthMoving(operation, volume))
-        .map(({ subject }) => formatRule(subject, 'volumes: "move"'));
-    const target = operation.handover?.partialDestroy?.isTeardown
+    const { handover, inputs } = operation;
+    const movable = volumes.filter((volume) => isWorthMoving(operation, volume));
+    const rules = [...new Set(movable.map(({ subject }) => formatRule(subject, 'volumes: "move"')))];
+    const target = handover?.partialDestroy?.isTeardown
         ? "a node that this run does not remove, if one can take the pod"
         : "another node";
+    const condition = `To copy the data to ${target}`;
+    // A stored rule comes before an inherited one.
+    const canInherit =
+        inputs.drain.inheritedMoves !== undefined &&
+        movable.every(({ subject }) => treatmentOf(inputs.drain, subject).volumes === undefined);
+    const advice = canInherit
+        ? `${condition}, add ${rules.join(", ")} to \`drain.rules\` of every ${nodeKindOf(inputs.role)} that remains in the program.`
+        : ruleAdvice(operation, condition, rules);
     return [
-        ...(rules.length === 0 ? [] : [ruleAdvice(operation, `To copy the data to ${target}`, rules)]),
+        ...(rules.length === 0 ? [] : [advice]),
         ...new Set(volumes.flatMap(({ obstacle }) => obstacle?.advice ?? [])),
     ];
 }

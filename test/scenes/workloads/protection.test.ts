@@ -34,7 +34,7 @@ describeScenes("drain.protection", __filename, [
             const db = scene.apps.add(DB);
             await scene.up(BOTH_POOLS);
             const error = await scene.tryUp(GREEN);
-            assert.match(error, /exists only on Node w\d[^]*revert the change, put .* store that/);
+            assert.match(error, /exists only on Node w\d[^]*add .* of every worker that remains/);
             assert.deepEqual([scene.erased, db.minServing, scene.sim.events.filter(isCordon)], [[], 3, []]);
             await scene.up(GREEN, advisedOverride(error));
             assert.deepEqual(scene.erased.sort(), OLD);

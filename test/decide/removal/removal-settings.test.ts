@@ -1,12 +1,26 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { check } from "../../provider/inputs/check";
-import type { DrainInputs } from "../../provider/model/inputs";
-import { UNKNOWN } from "../../provider/model/raw-object";
-import { mergeDrainSettings, withRemainingSettings } from "../../provider/run/drain-settings";
+import { type RemovalSources, removalSettings } from "../../../provider/decide/removal/removal-settings";
+import { check, completeInputs } from "../../../provider/inputs/check";
+import type { DrainInputs } from "../../../provider/model/inputs";
+import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 
 const DEFAULTS: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "continue", concurrency: 1 };
 const RECREATE = { deleteLocalData: true, recreateClaims: true } as const;
+
+const WORKER = completeInputs("worker", { host: "w1", owner: "a/b/c/w1", cluster: { controllers: ["c1"] } });
+
+function dropped(...remaining: readonly RawObject[]): RemovalSources {
+    const declarations = remaining.map((drain) => ({ inputs: { role: "worker" }, drain }));
+    return {
+        resource: { inputs: {} },
+        dropped: { component: undefined, remaining: declarations, hasStrictComponent: false },
+    };
+}
+
+function drainOf(stored: Partial<DrainInputs>, sources: RemovalSources): DrainInputs {
+    return removalSettings({ ...WORKER, drain: { ...DEFAULTS, ...stored } }, sources).drain;
+}
 
 describe("the drain settings of a delete", () => {
     for (const [title, stored, program, isFromNodeResource, expected] of [
@@ -45,19 +59,39 @@ describe("the drain settings of a delete", () => {
         ["read recreate from the program", {}, { deleteLocalData: "recreate" }, false, RECREATE],
     ] as const) {
         it(title, () => {
-            const merged = mergeDrainSettings({ ...DEFAULTS, ...stored }, program, isFromNodeResource);
+            const declaration = { inputs: {}, drain: program };
+            const fromComponent = { component: declaration, remaining: [], hasStrictComponent: false };
+            const merged = drainOf(
+                stored,
+                isFromNodeResource ? { resource: declaration } : { resource: { inputs: {} }, dropped: fromComponent },
+            );
             assert.deepEqual(merged, { ...DEFAULTS, ...expected });
         });
     }
 
     it("take the strictest protection and the longest timeout for a dropped pool, but no permission", () => {
-        const pools = [{ protection: "none", deleteLocalData: "recreate" }, {}];
-        const drain = withRemainingSettings(
-            { ...DEFAULTS, protection: "none" },
-            { sameKind: pools, all: [...pools, { timeout: 900 }] },
+        const drain = drainOf(
+            { protection: "none" },
+            dropped({ protection: "none", deleteLocalData: "recreate" }, { timeout: 900 }),
         );
         // The default protection, which depends on the controllers' `defaults`.
-        assert.deepEqual(drain, { ...DEFAULTS, timeout: 900 });
+        assert.deepEqual(drain, { ...DEFAULTS, timeout: 900, inheritedMoves: [[]] });
+    });
+
+    it("inherit only what the moves of the remaining nodes select", () => {
+        const rules = [
+            { selector: "app=cache", volumes: "discard" },
+            { namespace: "db", volumes: "move", pods: "release", synced: ["true"] },
+        ];
+        assert.deepEqual(drainOf({}, dropped({ rules }, { rules })), {
+            ...DEFAULTS,
+            inheritedMoves: [[{ namespace: "db" }]],
+        });
+    });
+
+    it("stay as they are stored if no other node remains", () => {
+        const stored = { protection: "none", rules: [{ volumes: "discard" }], ...RECREATE } as const;
+        assert.deepEqual(drainOf(stored, dropped()), { ...DEFAULTS, ...stored });
     });
 });
 
