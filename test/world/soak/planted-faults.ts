@@ -30,6 +30,8 @@ export interface Focus {
     readonly drift?: RegExp;
     /** Uses `defaults: "v1"`, kills runs and never refreshes. */
     readonly testsRecovery?: true;
+    /** In `--mode operator`: previews every edit, and injects no fault. */
+    readonly testsOneRun?: true;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
 }
 
@@ -411,6 +413,26 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: [stub("preview/live", "previewLive", "return;")],
         focus: { protection: "strict" },
         seed: 44,
+    },
+    {
+        title: "only the preview of a deleted resource inherits a move",
+        patches: [
+            stub("operations/reconcile/remove-node", "removeNode", "delete round.session.inputs.drain.inheritedMoves;"),
+        ],
+        focus: { protection: "strict", testsOneRun: true },
+        seed: 56,
+    },
+    {
+        title: "an update does not store its drain rules",
+        patches: [
+            stub(
+                "state/outputs",
+                "encodeOutputs",
+                "outputs = { ...outputs, drain: { ...outputs.drain, rules: undefined } };",
+            ),
+        ],
+        focus: { protection: "strict", testsOneRun: true },
+        seed: 16,
     },
     {
         title: "a plain up overlooks what a killed run has left",

@@ -28,8 +28,9 @@ export class PreviewAgreement implements Invariant {
     ) {}
 
     /** Returns the preview's errors, or "". The trial's next command must be the update to the same program. */
-    async preview(changes: Partial<SceneProgram>, defect?: Defect): Promise<string> {
-        const refusal = (await this.trial.withinLimit(this.scene.preview(changes, SCANNED_OUTPUT))) ?? "unfinished";
+    async preview(changes: Partial<SceneProgram>, defect?: Defect, env: Record<string, string> = {}): Promise<string> {
+        const refusal =
+            (await this.trial.withinLimit(this.scene.preview(changes, { env, ...SCANNED_OUTPUT }))) ?? "unfinished";
         this.trial.recordTestedCase(refusal === "" ? "a preview passes" : "a preview refuses", `\n${refusal}`);
         for (const line of this.scene.log) this.trial.note(`  ${line}`);
         const warning = defect === "external" ? /would be refused: .*/.exec(this.scene.warnings)?.[0] : undefined;

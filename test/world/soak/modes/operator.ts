@@ -5,7 +5,15 @@ import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries
 import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, SCANNED_OUTPUT, testsRecovery, type Trial } from "../driver";
+import {
+    LOCK_EXPIRY_SECONDS,
+    type Mode,
+    runTrial,
+    SCANNED_OUTPUT,
+    testsRecovery,
+    type Trial,
+    type TrialOptions,
+} from "../driver";
 import { type ChangeRequest, type Layout, REQUESTS, zoneOf } from "../edits/requests";
 import type { Repair } from "../faults/temporary";
 import { WORKLOAD_TRIGGERS } from "../faults/triggers";
@@ -29,25 +37,41 @@ const OVERRIDE_ADVICE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
 export const operatorMode: Mode = (options) => runTrial(options, scenario);
 
+/**
+ * Whether the user is a CI job that meets no fault: it previews every edit, and runs `up` once. The seed decides, so that
+ * the other seeds draw the same cases with and without this part.
+ */
+function testsOneRun({ seed, planted, drainProtection }: TrialOptions): boolean {
+    return planted === undefined
+        ? seed % 4 === 0 && drainProtection !== "standard"
+        : planted.focus.testsOneRun === true;
+}
+
 async function scenario(trial: Trial): Promise<void> {
     const { random } = trial;
     // Replacing workers has the most ways to harm an application.
     const replacements = REQUESTS.filter(({ title }) => /^(replace|rebuild)/.test(title));
     const favoured = replacements.filter(({ changesControllers }) => !changesControllers);
     const request = random.pick([...REQUESTS, ...favoured, ...favoured]);
+    const isOneRun = testsOneRun(trial.options);
+    const plain = isOneRun && random.pick([true, true, "by position", false] as const);
+    if (isOneRun) trial.recordTestedCase(`one run for each edit, with ${plain ? "plain resources" : "components"}`);
     const start = {
+        plain,
         cp: request.changesControllers ? "c1 c2 c3" : "c1",
         pools: { blue: random.pick(["w1 w2", "w1 w2", "w1 w2 w3"]) },
         balancer: random.pick(["nlb", "nlb", "spread"] as const),
         plane: { hooks: BALANCER_HOOKS },
         all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
     } satisfies SceneStart;
-    const protection = trial.options.drainProtection ?? random.pick<Protection>(["strict", "standard"]);
+    const protection =
+        trial.options.drainProtection ?? (isOneRun ? "strict" : random.pick<Protection>(["strict", "standard"]));
     trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
     trial.recordTestedCase(`protection ${protection}`);
     // The seed decides, so that the other seeds draw the same cases with and without this part.
     const usesV1 =
-        protection === "strict" && ([2, 3, 4].includes(trial.options.seed % 6) || testsRecovery(trial.options));
+        protection === "strict" &&
+        (isOneRun || [2, 3, 4].includes(trial.options.seed % 6) || testsRecovery(trial.options));
     if (usesV1) trial.recordTestedCase('defaults: "v1"');
     const plane = { ...start.plane, ...(usesV1 && { defaults: "v1" as const }) };
     const scene = await Scene.adopt(trial.sim, trial.stack, { ...start, plane });
@@ -67,6 +91,8 @@ class SimulatedUser {
     private errors = "";
     private readonly repairs = new Map<string, Repair>();
     private locksExpireAt = 0;
+    private readonly agreement: PreviewAgreement;
+    private readonly isOneRun: boolean;
 
     constructor(
         private readonly trial: Trial,
@@ -75,6 +101,8 @@ class SimulatedUser {
         private readonly usesV1: boolean,
     ) {
         this.previousProgram = intent.program;
+        this.isOneRun = testsOneRun(trial.options);
+        this.agreement = new PreviewAgreement(scene, trial);
         this.losses = new LossInvariants(scene, intent, trial.checker);
         this.workloads = new WorkloadInvariants(scene, intent, this.losses, trial.checker);
         trial.checker.add(
@@ -83,6 +111,7 @@ class SimulatedUser {
             new Membership(trial.sim, trial.stack, trial.checker),
             claimDeletions(scene, intent, trial),
             volumeContents(scene, this.losses, trial),
+            this.agreement,
         );
     }
 
@@ -93,21 +122,25 @@ class SimulatedUser {
         const goal = { ...start, ...request.change(start) };
         this.deployApplications();
         const hasDatabase = scene.apps.all.some(({ options }) => options.name.startsWith("database"));
-        // The seed decides, so that the other seeds draw the same cases with and without this part.
-        if ([1, 2].includes(this.trial.options.seed % 5)) {
+        const addsMove = this.isOneRun && this.trial.drawTestCase(0.6, "the request adds a move rule");
+        if (addsMove) {
+            deployWithRules(scene.apps, random, workersOf(start), intent.kind);
+        } else if ([1, 2].includes(this.trial.options.seed % 5)) {
+            // The seed decides, so that the other seeds draw the same cases with and without this part.
             this.trial.recordTestedCase("drain.rules");
             intent.rules = deployWithRules(scene.apps, random, workersOf(start), intent.kind);
         } else if (random.step(hasDatabase ? 0.65 : 0.1)) {
             if (random.chance(0.3)) intent.concurrency = 2;
             this.setDeleteLocalData(random.chance(0.8) ? "recreate" : true);
         }
-        // A pool that is dropped has only the inputs that an earlier run has stored.
+        // A pool that is dropped has only the permissions that an earlier run has stored.
         this.previousProgram = intent.program = { ...start, ...request.prepare?.(start) };
         checker.require(await this.up(), "refused: a run that removes nothing failed");
         intent.program = goal;
+        if (addsMove) intent.rules = [{ volumes: "move" }];
         if (random.step(0.2)) this.startAutoscaler();
         // An undisturbed request shows whether the provider refuses too much.
-        const isDisturbed = random.step(0.75);
+        const isDisturbed = random.step(0.75) && !this.isOneRun;
         const injectFault = random.step(0.75) && isDisturbed ? this.planFault(start, goal) : undefined;
         if (workloads.active && request.prepare) await scene.wait(SETTLE_SECONDS);
         const isRisky = mayBeRefused(scene, intent);
@@ -116,12 +149,7 @@ class SimulatedUser {
         const isInterrupted =
             (random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed) ||
             (this.usesV1 && testsRecovery(this.trial.options));
-        if (this.usesV1 && injectFault === undefined) {
-            const agreement = new PreviewAgreement(scene, this.trial);
-            checker.add(agreement);
-            await agreement.preview(this.program);
-        }
-        let hasSucceeded = await this.up({ isInterrupted });
+        let hasSucceeded = await this.up({ isInterrupted, isPreviewed: this.usesV1 && injectFault === undefined });
         injectFault?.();
         const isHarmless = injectFault === undefined && checker.faults.interruptions === 0 && !isRisky;
         if (isHarmless) this.trial.recordTestedCase("a request that must succeed");
@@ -149,6 +177,8 @@ class SimulatedUser {
             scene.apps.label(name, labels, scene.node(name) ? 0 : delay);
         }
         scene.apps.label("w1", GPU);
+        // The successor's image supplies the label. Otherwise "strict" refuses what a preview can only warn of (safety.md 43).
+        if (intent.protection === "strict" && intent.kind === "replacement") scene.apps.label("w4", GPU);
         deployApplications(scene.apps, random, workers);
         this.trial.note(scene.apps.all.map(describeApplication).join(", "));
         // The claims of an erased host are deleted, as the local volume provisioner's cleanup controller does.
@@ -230,7 +260,7 @@ class SimulatedUser {
         // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
         const skipsEdit = this.errors.includes("delete it from the program; then run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
-        const hasSucceeded = await this.up({ isInterrupted: random.chance(0.15) });
+        const hasSucceeded = await this.up({ isInterrupted: random.chance(0.15) && !this.isOneRun });
         if (advice === undefined || skipsEdit) return hasSucceeded;
         const isRepeated = advisedRules(this.errors).has(advice) || this.advisedOverrides === advice;
         checker.require(!isRepeated, `advice: ${advice} was followed, and is advised again`);
@@ -333,9 +363,10 @@ class SimulatedUser {
     }
 
     /** Returns whether the run exited 0. */
-    private async up({ isInterrupted = false } = {}): Promise<boolean> {
+    private async up({ isInterrupted = false, isPreviewed = this.isOneRun } = {}): Promise<boolean> {
         const { trial, scene, intent, env, program } = this;
         intent.accepted = Object.values(env).flatMap((names) => names.split(","));
+        if (isPreviewed) await this.agreement.preview(program, undefined, env);
         const { interruptions } = trial.checker.faults;
         await trial.runCommand(`up ${JSON.stringify(env)}`, async () => {
             const cancel = isInterrupted ? this.planInterruption() : undefined;
@@ -348,6 +379,17 @@ class SimulatedUser {
         await trial.settle(SETTLE_SECONDS);
         if (this.usesV1 && this.workloads.active === undefined)
             trial.checker.report(...recoveryViolations(trial.sim, hostsOf(program)));
+        if (this.isOneRun) await this.requireFinished();
         return true;
+    }
+
+    /** A run that exits 0 must leave no work for the next. */
+    private async requireFinished(): Promise<void> {
+        const { trial, scene } = this;
+        const outcomes = await trial.runCommand("the same up again", async () => {
+            await scene.tryUp(this.program, SCANNED_OUTPUT);
+            return scene.outcomes;
+        });
+        trial.checker.requireNoWork(outcomes);
     }
 }
