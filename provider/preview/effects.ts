@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
 import { optionsOf } from "../model/options/defaults";
 import { hasDrift, repairImpactOf, selectRepairs } from "../model/drift";
-import { type RawObject, objectOrEmpty, containsUnknown, asKnownString } from "../model/raw-object";
+import { type RawObject, objectOrEmpty, containsUnknown, asKnownString, UNKNOWN } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/versions/k0s-version";
 import { requestsMaintenance } from "../model/rollout/maintenance";
@@ -92,7 +92,9 @@ function restartEffect(
             ({ effect, cutsOffWorkers }) =>
                 effect === "workers" && (cutsOffWorkers ?? optionsOf(news).restartsWorkersForSettings),
         );
-    const isReadAtStart = hasNewSettings && !isDynamicChange(inputsFromOutputs(old).installFlags, settings);
+    const isDynamic =
+        !containsUnknown(news["installFlags"]) && isDynamicChange(inputsFromOutputs(old).installFlags, settings);
+    const isReadAtStart = hasNewSettings && !isDynamic;
     if (!isReadAtStart && !followsItself && !followsControllers) return undefined;
     return { text: `${text}, unless it already has these settings`, impact: "restart" };
 }
@@ -104,7 +106,8 @@ function changesDropIns({ role, files }: NodeOutputs, news: RawObject): boolean 
                 .filter(([path]) => isContainerdDropIn(path))
                 .map(([path, file]) => [path, objectOrEmpty(file)["content"] ?? objectOrEmpty(file)["sha256"]]),
         );
-    return role !== "controller" && !isDeepStrictEqual(dropInContents(files), dropInContents(news["files"]));
+    if (role === "controller") return false;
+    return news["files"] === UNKNOWN || !isDeepStrictEqual(dropInContents(files), dropInContents(news["files"]));
 }
 
 const TWO_CONTROLLER_RESTART_WARNING =
@@ -131,7 +134,8 @@ function upgradeEffect(
     { k0sVersion: from, role, status, drift }: NodeOutputs,
     news: RawObject,
 ): Announcement | undefined {
-    if (news["upgrade"] !== "in-place" || status === "joining") return undefined;
+    const mayUpgrade = news["upgrade"] === "in-place" || news["upgrade"] === UNKNOWN;
+    if (!mayUpgrade || status === "joining") return undefined;
     const to = versionIn(news);
     const impact = willBeDrained(role, news["drain"]) ? "drain" : "restart";
     const text = impact === "drain" ? "drained and upgraded" : "restarted without a drain and upgraded";

@@ -17,6 +17,7 @@ import {
     type SettingRow,
     findSettingRow,
     isBelowAny,
+    listSettingsIn,
 } from "./table";
 import {
     type SettingSources,
@@ -89,9 +90,20 @@ export function compareDeclaredSettings(before: SettingSources, after: SettingSo
         name.startsWith("-") ? containsUnknown(after.installFlags) : isBelowAny(name, unknown);
     return listDifferences(oldValues, newValues).flatMap((change): SettingChange[] => {
         const { name } = change;
-        if (isUnknown(name)) return newValues.has(name) ? [{ ...change, isUncertain: true }] : [];
+        if (isUnknown(name)) return newValues.has(name) ? [{ ...change, isUncertain: true }, ...worstCaseOf(name)] : [];
         if (!oldValues.has(name) || !newValues.has(name)) return [{ ...change, isUncertain: true }];
         return effective.includes(name) ? [permitWiderRange(change, before, after)] : [];
+    });
+}
+
+/** The restarts that a section may cause while a preview does not know its value. */
+function worstCaseOf(section: string): SettingChange[] {
+    return listSettingsIn(section).flatMap((name): SettingChange[] => {
+        const { effect, cutsOffWorkers } = changeOf(name);
+        if (effect === "node") return [{ name, effect, isUncertain: true }];
+        // Messages name the section, and not each setting that it might contain.
+        const change = { name: section, effect, isUncertain: true, ...omitUndefined({ cutsOffWorkers }) } as const;
+        return effect === "workers" ? [change] : [];
     });
 }
 
@@ -132,7 +144,7 @@ function changeOf(name: string, direction?: SettingRow["when"]): SettingChange {
 }
 
 export function namesWithEffect(changes: readonly SettingChange[], ...effects: readonly SettingEffect[]): string[] {
-    return changes.filter(({ effect }) => effects.includes(effect)).map(({ name }) => name);
+    return [...new Set(changes.filter(({ effect }) => effects.includes(effect)).map(({ name }) => name))];
 }
 
 export function settingWarnings(changes: readonly SettingChange[]): string[] {

@@ -216,6 +216,11 @@ export function findSettingRow(name: string, direction?: SettingRow["when"]): Se
     return ROWS.find(({ names, when = direction }) => when === direction && isBelowAny(name, names));
 }
 
+/** The rows' settings inside a section such as `spec.network`. */
+export function listSettingsIn(section: string): string[] {
+    return ROWS.flatMap(({ names }) => names).filter((name) => name !== section && isBelowAny(name, [section]));
+}
+
 export function isBelowAny(name: string, prefixes: readonly string[]): boolean {
     return prefixes.some((prefix) => name === prefix || name.startsWith(`${prefix}.`) || name.startsWith(`${prefix}[`));
 }

@@ -1,4 +1,4 @@
-/** The invariant of every simulated command: each disruption was announced first, and each stored drift was printed. */
+/** The invariant of every simulated command: each disruption was announced, each stored drift printed, and no refresh failed. */
 import assert from "node:assert/strict";
 import { isClusterDrift } from "../../../provider/model/cluster-drift";
 import { parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift";
@@ -38,7 +38,8 @@ class Audit {
 
     end(command: Command): void {
         this.running.delete(command);
-        const violations = [...this.violations, ...(isOtherRelease(command) ? [] : unprintedDrift(command))];
+        const own = isOtherRelease(command) ? [] : [...unprintedDrift(command), ...failedRefreshes(command)];
+        const violations = [...this.violations, ...own];
         this.violations.clear();
         if (violations.length > 0) this.report(violations);
     }
@@ -58,6 +59,12 @@ class Audit {
 
 function isOtherRelease({ options }: Command): boolean {
     return options.release !== undefined;
+}
+
+function failedRefreshes({ failures }: Command): string[] {
+    return failures.flatMap(({ node, method, error }) =>
+        method === "read" ? `failed refresh of ${node}: ${error?.message}` : [],
+    );
 }
 
 /** A fault of the cluster may be printed for any resource. Drift that `up` does not repair must be a warning. */

@@ -32,6 +32,8 @@ export interface UpOptions {
     readonly refresh?: true;
     /** As `refresh --preview-only`. */
     readonly previewOnly?: true;
+    /** By resource: the paths of the inputs that a preview does not know, such as `k0sConfig.spec`. */
+    readonly unknownInputs?: Readonly<Record<string, readonly string[]>>;
     /** As `--expect-no-changes`. The error names the changed resources. */
     readonly expectNoChanges?: true;
     /** As `--replace`. */

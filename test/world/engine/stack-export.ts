@@ -25,9 +25,15 @@ export function printStackExport(
     resources: readonly Resource[],
     pendingCreates: readonly Resource[],
     others: readonly RawObject[],
+    secretInputs: readonly string[],
 ): string {
     const urns = new Map(resources.map((resource) => [resource.name, urnOf(resource)]));
-    const encrypt = (values?: RawObject) => values && { ...values, connection: ENCRYPTED, cluster: ENCRYPTED };
+    const encrypt = (values?: RawObject) => {
+        const secrets = secretInputs
+            .filter((name) => values?.[name] !== undefined)
+            .map((name) => [name, ENCRYPTED] as const);
+        return values && { ...values, ...Object.fromEntries(secrets), connection: ENCRYPTED, cluster: ENCRYPTED };
+    };
     const exportResource = (resource: Resource) => {
         const { protect, retainOnDelete } = parseLifecycle(resource.inputs?.["lifecycle"]);
         return {

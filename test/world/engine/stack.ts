@@ -2,6 +2,7 @@
 import { parseStoredDrift } from "../../../provider/model/drift";
 import { nodeKindOf } from "../../../provider/model/inputs";
 import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../provider/model/raw-object";
+import { withField } from "../../../provider/model/settings/config-fields";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
@@ -55,6 +56,8 @@ export class Stack {
     readonly otherResources: RawObject[] = [];
     /** Options that only the export shows, by resource name, as after a transform or `pulumi state unprotect`. */
     readonly storedOptions = new Map<string, ResourceOptions>();
+    /** The inputs that the program passes as secrets. The export encrypts them, and the outputs of the same name. */
+    readonly secretInputs: string[] = [];
     /** The latest command was an `up` of the whole program, and exited 0. */
     isUpToDate = false;
     private command: Command | undefined;
@@ -102,7 +105,7 @@ export class Stack {
             if (options.refresh) await this.refreshEach(command);
             const list = (node: string, method: Outcome["method"]): void =>
                 void command.outcomes.push({ node, method, error: undefined });
-            await this.planEach(command, program, (name, { action }) => {
+            await this.planEach(command, withUnknownInputs(program, options), (name, { action }) => {
                 if (action === "none") return true;
                 list(name, action === "update" ? "update" : "create");
                 if (action !== "update" && this.state.has(name)) list(name, "delete");
@@ -224,6 +227,7 @@ export class Stack {
             })),
             [...this.pendingCreates].map(({ node, goal }) => ({ name: node, ...goal })),
             this.otherResources,
+            this.secretInputs,
         );
     }
 
@@ -417,6 +421,12 @@ export class Stack {
 function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {
     if (name === "token") return process.joinToken;
     return name.endsWith("-bootstrap") ? process.bootstrap : process.providers[nodeKindOf(role)];
+}
+
+/** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
+function withUnknownInputs(program: Program, { unknownInputs = {} }: UpOptions): Program {
+    const hide = (args: RawObject, path: string): RawObject => withField(args, path.split("."), UNKNOWN);
+    return new Map([...program].map(([name, args]) => [name, (unknownInputs[name] ?? []).reduce(hide, args)]));
 }
 
 /** The note that an update was deferred does not count as drift of the node. */
