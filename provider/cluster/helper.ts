@@ -13,6 +13,7 @@
  */
 import type { Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
+import { omitUndefined } from "../basics/omit-undefined";
 import { type Member, memberIdToHex } from "../model/cluster";
 import type { HostFacts, OperationRecord } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
@@ -77,11 +78,12 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const tryCandidates = (
         all: readonly ControllerAddress[],
         failures = skipped,
+        expectedCluster = request.expectedCluster,
     ): Promise<ClusterConnection | undefined> => {
         const candidates = untriedCandidates(all, skipped).filter(
             ({ host }) => !request.rejectingHosts?.includes(host),
         );
-        return findHelperAmong(request, candidates, failures, deadline);
+        return findHelperAmong({ ...request, expectedCluster }, candidates, failures, deadline);
     };
     const connection =
         // 1. The listed candidates.
@@ -101,8 +103,11 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const late = await tryCandidates(lateCandidates ?? []);
     if (late !== undefined) return late;
     // 7. The controllers in the stack's state.
-    const { candidates = [], stack } = (await request.readPreviousControllers?.()) ?? {};
-    const previous = await tryCandidates(candidates, []);
+    const { candidates = [], clusterId, stack } = (await request.readPreviousControllers?.()) ?? {};
+    const previous = await tryCandidates(candidates, [], {
+        ...omitUndefined({ clusterId }),
+        ...request.expectedCluster,
+    });
     if (previous !== undefined) return previous;
     throw searchFailedError(request, { ...search, stack });
 }

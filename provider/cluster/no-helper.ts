@@ -69,6 +69,9 @@ export class OtherClusterError extends RefusedError {
 /** No listed host is a controller, and neither the program nor the state names a cluster. */
 export class NoClusterError extends RefusedError {}
 
+/** The state has controllers, but their addresses are secret. */
+export class SecretHostsError extends NoClusterError {}
+
 /** No listed host is a controller, but the program or the state names a cluster. */
 export class ClusterNotFoundError extends RefusedError {}
 
@@ -145,8 +148,10 @@ function conditionFromError(error: unknown): ControllerCondition | undefined {
 /** What the stack's state adds to a search in which no listed controller can be used. */
 export interface PreviousControllers {
     readonly candidates: readonly ControllerAddress[];
-    /** `unknown`: the state cannot be read. */
-    readonly stack: "new" | "has-nodes" | "unknown";
+    /** The cluster to which the candidates must belong. */
+    readonly clusterId?: string | undefined;
+    /** `has-secret-hosts`: this run has not seen the controllers' addresses. `unknown`: the state cannot be read. */
+    readonly stack: "new" | "has-nodes" | "has-secret-hosts" | "unknown";
 }
 
 /** The operation that needed a helper. */
@@ -178,8 +183,10 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     const mayBeOutage = !hasNoController && certificateValidityAdvice(output) === undefined;
     const outage = mayBeOutage ? describeOutage(possibleMembers) : undefined;
 
+    const hasSecretHosts = context.stack === "has-secret-hosts";
     let advice: string;
-    if (isNewCluster) advice = missingClusterAdvice(context);
+    if (hasNoController && hasSecretHosts) advice = SECRET_HOSTS_ADVICE;
+    else if (isNewCluster) advice = missingClusterAdvice(context);
     else if (hasNoController) advice = CONTROLLERS_CHANGED_ADVICE;
     else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
 
@@ -194,7 +201,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
-    if (isNewCluster) return new NoClusterError(details);
+    if (isNewCluster) return new (hasSecretHosts ? SecretHostsError : NoClusterError)(details);
     if (reportedCandidates.some(({ retryable }) => retryable)) return new ConnectionError(details);
     return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
 }
@@ -222,6 +229,10 @@ function describeFailure(listedCount: number, isNewCluster: boolean): string {
 const CONTROLLERS_CHANGED_ADVICE =
     "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
     "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
+
+const SECRET_HOSTS_ADVICE =
+    "The addresses of the previous controllers are secrets, and no peer address leads to them. Run `pulumi up --refresh`, which " +
+    "reads those secrets, or add a running controller to `cluster.controllers`.";
 
 /** No listed host runs k0s. In a new stack, that is the common mistake of declaring a cluster that does not exist yet. */
 function missingClusterAdvice({ stack = "new" }: SearchContext): string {

@@ -77,5 +77,10 @@ async function readUnseen(
     const connection = containsCiphertext(stored["connection"])
         ? guessConnection({ role: "worker", owner: String(stored["owner"]) }, run.program.checkedInputs())
         : stored["connection"];
-    return connection === undefined ? undefined : readNodeOutputs({ ...stored, connection, cluster: inputs.cluster });
+    if (connection === undefined) return undefined;
+    // The address that the worker uses in the cluster is never encrypted.
+    const addresses = ["host", "privateAddress"]
+        .filter((name) => containsCiphertext(stored[name]))
+        .map((name) => [name, stored["peerAddress"] ?? stored[name]] as const);
+    return readNodeOutputs({ ...stored, ...Object.fromEntries(addresses), connection, cluster: inputs.cluster });
 }

@@ -28,10 +28,36 @@ export async function readPreviousControllers(
     const controllers =
         clusterId === undefined && isComponentController ? [] : selectPreviousControllers(lists, clusterId);
     const { hostKey: _, ...connection } = inputs.cluster.controllers[0]?.connection ?? inputs.connection;
+    const hidden = controllers.filter(({ host }) => host === undefined);
+    const storedClusterId = controllers[0]?.clusterId;
+    // Pulumi decrypts the addresses for a refresh, and for the `diff` of a node that stays.
+    const listed = [inputs, ...inputs.cluster.controllers].map(({ host }) => host);
+    const revealed = hidden.length > 0 ? run.controllers.findLinked(storedClusterId, listed) : [];
+    const stack = stored.nodes.length > 0 ? "has-nodes" : "new";
     return {
-        candidates: controllers.flatMap((controller) => addressOf(controller, connection) ?? []),
-        stack: stored.nodes.length > 0 ? "has-nodes" : "new",
+        clusterId: storedClusterId,
+        candidates: [
+            ...controllers.flatMap((controller) => addressOf(controller, connection) ?? []),
+            ...revealed,
+            ...hidden.flatMap((node) => peerAddressOf(node, connection) ?? []),
+        ],
+        stack: hidden.length > 0 && revealed.length === 0 ? "has-secret-hosts" : stack,
     };
+}
+
+/** The peer address is never encrypted. It may be private, and so lead to another machine: that requires a pinned key. */
+function peerAddressOf(node: StoredNode, connection: Connection): ControllerAddress | undefined {
+    const address = addressOf({ ...node, host: asNonEmptyString(node.resource?.outputs["peerAddress"]) }, connection);
+    return address?.connection.hostKey === undefined ? undefined : address;
+}
+
+/** True if Pulumi has yet to pass a standalone worker, whose stored `cluster.controllers` would reveal secret addresses. */
+export function awaitsWorkers({ program }: Run): boolean {
+    return program
+        .nodes()
+        .some(
+            ({ kind, component, progress }) => kind === "worker" && component === undefined && progress === "declared",
+        );
 }
 
 /**

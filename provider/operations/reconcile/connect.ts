@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
-import { LoneControllerError, NoClusterError } from "../../cluster/no-helper";
+import { LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
-import { awaitsControllerAddresses } from "../inventory/previous-controllers";
+import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
 import { recoverLoneController } from "./lone-controller";
 import type { RoundOutcome } from "./retry-policy";
 import {
@@ -43,6 +43,7 @@ export async function connectOrRequestRetry<T>(
     const { inputs, state, run } = node;
     // Ask before the search, because an address may arrive just after the search has failed for lack of it.
     const mayLearnOfCluster = purpose === "change" && awaitsControllerAddresses(run, inputs);
+    const mayLearnSecretHosts = purpose === "change" && awaitsWorkers(run);
     try {
         // `probesEarly` starts reading the host's state while the search for a helper is still running.
         const open = (): Promise<Session> =>
@@ -56,7 +57,9 @@ export async function connectOrRequestRetry<T>(
         const otherControllers = inputs.cluster.controllers
             .map(({ host }) => host)
             .filter((host) => host !== inputs.host);
-        const isTooEarly = mayLearnOfCluster && error instanceof NoClusterError;
+        const isTooEarly =
+            (mayLearnOfCluster && error instanceof NoClusterError) ||
+            (mayLearnSecretHosts && error instanceof SecretHostsError);
         if (isTooEarly || (purpose === "change" && run.inFlight.hasClaimed(otherControllers)))
             return { retryReason: "helper-joins", error, beforeRetry: () => sleep(JOIN_RETRY_MS, undefined) };
         // Suppose that the run removes the last two controllers, c1 and c2. The removal of c1 may start while c2 is
