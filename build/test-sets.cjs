@@ -40,7 +40,7 @@ const SMOKE = ["scenes/lifecycle/api-addresses.test.js", "scenes/replacement/rep
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "scenes/configurations/", "scenes/", "world/sim/"];
 
-/** The number of extra CI jobs that share the long tests of a slow file; see test/world/support/shards.ts. */
+/** The number of jobs of `.ci/run --all` that share the long tests of a slow file; see test/world/support/shards.ts. */
 const SHARDS = {
     "operations/upgrade-paths.test.js": 3,
     "scenes/bootstrap/bootstrap.test.js": 3,
@@ -79,6 +79,34 @@ const SHARDS = {
     "scenes/rollout/rollout.test.js": 11,
     "scenes/states/states.test.js": 9,
 };
+
+/**
+ * Slow files that only `.ci/run --all` runs. Of any other file, `.ci/run` runs the tests that are not long.
+ * test/docs/short-list.test.ts checks that each safety rule keeps a main test.
+ */
+const ONLY_WITH_ALL = [
+    "operations/layout.test.js",
+    "operations/upgrade-images.test.js",
+    "scenes/concurrency/join-during-removal.test.js",
+    "scenes/drift/new-machine-id.test.js",
+    "scenes/drift/outside.e2e.test.js",
+    "scenes/examples/clouds.test.js",
+    "scenes/examples/machines.test.js",
+    "scenes/interrupted/killed-between.e2e.test.js",
+    "scenes/interrupted/killed-lost.test.js",
+    "scenes/joining/failed-create.e2e.test.js",
+    "scenes/replacement/new-controller-hosts.e2e.test.js",
+    "scenes/replacement/rebuild.e2e.test.js",
+    "scenes/replacement/stranded-workers.test.js",
+    "scenes/restore/restore.e2e.test.js",
+    "scenes/rollout/combined-edits.e2e.test.js",
+    "scenes/rollout/combined-upgrades.e2e.test.js",
+    "scenes/scale/large-cluster.test.js",
+    "scenes/scale/many-nodes.e2e.test.js",
+    "scenes/settings/drop-ins.test.js",
+    "scenes/settings/helm.test.js",
+    "scenes/settings/reinstall.e2e.test.js",
+];
 
 const root = dirname(__dirname);
 const tests = join(root, "dist", "test");
@@ -170,25 +198,29 @@ function runOf(set) {
     };
 }
 
-/** The tests of `test:integration` and `test:long`, as jobs of .ci/queue.cjs. All shards but 0 are extra. */
+/** The tests of `test:integration` and `test:long`, each in one job of .ci/run. Only `--all` runs the extra jobs. */
 function ciJobs() {
-    const names = allTests().filter((name) => isIntegration(name) || hasLong(name));
-    const commandOf = (batch) =>
-        `mocha ${batch.map((name) => `dist/test/${name}`).join(" ")}${isIntegration(batch[0]) ? "" : ` -g ${LONG}`}`;
+    const job = (isExtra, command) => `${isExtra ? "extra " : ""}tests ${command}`;
+    const mocha = (batch) => `mocha ${batch.map((name) => `dist/test/${name}`).join(" ")}`;
+    const isSlow = (name) => ONLY_WITH_ALL.includes(name);
     const shardsOf = (name) =>
-        Array.from({ length: SHARDS[name] + 1 }, (_, index) => {
-            return `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index}/${SHARDS[name]} ${commandOf([name])}`;
-        });
-    const batches = batchesOf(names.filter((name) => !(name in SHARDS)));
+        Array.from({ length: SHARDS[name] + 1 }, (_, index) =>
+            job(index > 0 || isSlow(name), `TEST_SHARD=${index}/${SHARDS[name]} ${mocha([name])}`),
+        );
+    const unsharded = allTests().filter((name) => !(name in SHARDS));
+    const usual = unsharded.filter((name) => !isSlow(name));
     return [
-        ...names.filter((name) => name in SHARDS).flatMap(shardsOf),
-        ...batches.map((batch) => `tests ${commandOf(batch)}`),
+        ...Object.keys(SHARDS).flatMap(shardsOf),
+        ...batchesOf(usual.filter(isIntegration)).map((batch) => job(false, `${mocha(batch)} -g ${LONG} --invert`)),
+        ...batchesOf(usual.filter(hasLong)).map((batch) => job(true, `${mocha(batch)} -g ${LONG}`)),
+        ...unsharded.filter(isSlow).map((name) => job(true, mocha([name]))),
     ];
 }
 
-/** The files of a folder share a process, which saves each the time to load and compile the provider. */
+/** The files of a folder share a process, which saves each the time to load the provider. A process has one transport. */
 function batchesOf(names) {
-    const keyOf = (name) => (isIntegration(name) ? dirname(name) : `${LONG} ${name.split("/")[0]}`);
+    const { runsInMemory } = require(fileOf("world/support/in-memory-files.js"));
+    const keyOf = (name) => `${dirname(name)} ${runsInMemory(name)}`;
     return [...new Set(names.map(keyOf))].map((key) => names.filter((name) => keyOf(name) === key));
 }
 

@@ -16,6 +16,7 @@ const MACHINES = "it changes machines and a cloud of the reader's own; the test 
 const MACHINE = "it is typed on a machine of the reader's own";
 const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
+const ONE_FILE = "npx --no-install mocha dist/test/lock/lock.test.js";
 const COPIED = "it is typed in a copy of the example";
 const QUICK_START = e2e("examples/printed-programs", 'blocksOf("examples/README.md"');
 const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: "commandsOf(page)" };
@@ -45,6 +46,8 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "README.md": [
         ["npm ci && npm run demo", ci("npm run demo")],
         ["npm test", ci("tests npm test")],
+        ["npm run test:fast", ci("one npm run test:fast")],
+        [ONE_FILE, ci(ONE_FILE)],
         ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
         [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
@@ -60,10 +63,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npm test", ci("tests npm test")],
         ["npm run test:integration", ci("one npm run test:integration")],
         ["npm run test:long", ci("one npm run test:long")],
-        [
-            "npx --no-install mocha dist/test/lock/lock.test.js",
-            ci("npx --no-install mocha dist/test/lock/lock.test.js"),
-        ],
+        [ONE_FILE, ci(ONE_FILE)],
         ["npm run -s matrix", ci("npm run -s matrix")],
         ["npm run bench", ci("npm run bench")],
         ["npm run test:package", ci("npm run test:package")],

@@ -3,19 +3,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../world/support/root";
-
-const read = (page: string): string => readFileSync(join(root, "docs", page), "utf8");
-
-/** A row starts with a link to its rule, and names its test files in code spans. */
-const ROWS = [...read("development/reliability.md").matchAll(/^\| \[(\d+\. .*?)\]\(\.\.\/safety\.md#.*?\)(.*)$/gm)].map(
-    ([, rule = "", cells = ""]) => ({ rule, files: [...cells.matchAll(/`(.*?)`/g)].map(([, file = ""]) => file) }),
-);
+import { ROWS } from "./safety-index";
 
 describe("the index of safety rules in reliability.md", () => {
     it("has one row for each rule of safety.md, with its number and title", () => {
         assert.deepEqual(
             ROWS.map(({ rule }) => rule),
-            read("safety.md").match(/(?<=^## )\d+\. .*/gm),
+            readFileSync(join(root, "docs/safety.md"), "utf8").match(/(?<=^## )\d+\. .*/gm),
         );
     });
 

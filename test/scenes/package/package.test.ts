@@ -97,18 +97,6 @@ describe("the package, as it is installed, loaded and run", function () {
         );
     });
 
-    it("is installed without a warning beside @pulumi/kubernetes, whose types take its kubeconfig and its nodes", async () => {
-        const tools = toolboxOf();
-        const project = join(tools.folder, "projects", "from-nothing");
-        await cp(join(root, "examples", "from-nothing"), project, { recursive: true });
-        // Without scripts: that of @pulumi/kubernetes downloads its plugin, which no Deployment is made without.
-        const said = await tools.npm(project, "install", "--ignore-scripts", "--no-audit", "--no-fund", tools.tarball);
-        assert.match(said.trim(), /^added \d+ packages in \S+$/);
-        const tsc = join(project, "node_modules", "typescript", "bin", "tsc");
-        const flags = ["--strict", "--noEmit", "--skipLibCheck", "--target", "es2020", "--module", "commonjs"];
-        await command(process.execPath, [tsc, ...flags, "index.ts"], project, process.env);
-    });
-
     // These are the first long tests, so that `inShard(FORMS)` selects the same forms as the shard.
     for (const form of FORMS) {
         it(`joins, refreshes and removes nodes: ${titleOf(form)} @long`, async () => {
@@ -136,6 +124,18 @@ describe("the package, as it is installed, loaded and run", function () {
             }
         });
     }
+
+    it("is installed without a warning beside @pulumi/kubernetes, whose types take its kubeconfig and its nodes @long", async () => {
+        const tools = toolboxOf();
+        const project = join(tools.folder, "projects", "from-nothing");
+        await cp(join(root, "examples", "from-nothing"), project, { recursive: true });
+        // Without scripts: that of @pulumi/kubernetes downloads its plugin, which no Deployment is made without.
+        const said = await tools.npm(project, "install", "--ignore-scripts", "--no-audit", "--no-fund", tools.tarball);
+        assert.match(said.trim(), /^added \d+ packages in \S+$/);
+        const tsc = join(project, "node_modules", "typescript", "bin", "tsc");
+        const flags = ["--strict", "--noEmit", "--skipLibCheck", "--target", "es2020", "--module", "commonjs"];
+        await command(process.execPath, [tsc, ...flags, "index.ts"], project, process.env);
+    });
 
     for (const [source, page, pattern, tag] of [
         ["a git URL", "README.md", /^npm install "git/, ""],

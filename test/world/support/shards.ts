@@ -1,5 +1,5 @@
 /**
- * Mocha root hook that divides the tests between CI jobs. `TEST_SHARD=0/3` runs those that every commit must pass: the
+ * Mocha root hook that divides the tests between CI jobs. `TEST_SHARD=0/3` runs those of the short list: the
  * tests that are not long, or else the first test. `TEST_SHARD=2/3` runs every third of the others, starting with the second.
  */
 import type { Context, Suite } from "mocha";

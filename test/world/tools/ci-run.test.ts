@@ -21,12 +21,16 @@ describe(".ci/run", () => {
 
     beforeEach(() => {
         folder = mkdtempSync(join(tmpdir(), "mke-ci-"));
-        for (const name of ["bin", ".ci", "build", "test/world/lab"])
+        for (const name of ["bin", ".ci", "build", "test/world/lab", "test/world/tools"])
             mkdirSync(join(folder, name), { recursive: true });
         for (const name of [".ci/run", ".ci/queue.cjs"]) copyFileSync(join(root, name), join(folder, name));
         writeFileSync(join(folder, ".ci/durations"), "    1 s  echo short\n  900 s  echo long\n");
-        writeFileSync(join(folder, "build/test-sets.cjs"), 'exports.ciJobs = () => ["tests mocha a.test.js"];');
+        writeFileSync(
+            join(folder, "build/test-sets.cjs"),
+            'exports.ciJobs = () => ["tests mocha a.test.js", "extra tests mocha b.test.js"];',
+        );
         writeFileSync(join(folder, "test/world/lab/components.sh"), "");
+        writeFileSync(join(folder, "test/world/tools/build-pulumi.sh"), "echo building Pulumi");
         for (const name of REQUIRED_TOOLS.split(" ")) stubCommand(name, "exit 0");
         // Node.js is real, except that compiled scripts are skipped.
         stubCommand("node", `case "$1" in dist/*) ;; *) exec "${process.execPath}" "$@" ;; esac`);
@@ -64,18 +68,15 @@ describe(".ci/run", () => {
     }
 
     // A job is "KIND COMMAND". The kind `tests` counts the command's summary line, and the kind `one` counts as one
-    // test. `measure` counts only if it fails, and `report` never counts. A job that passes is added to each case.
+    // test. `measure` counts only if it fails. A job that passes is added to each case.
     for (const [job, totals, status] of [
         ["tests echo '9 passed, 0 failed, 7 skipped'", "10 passed, 0 failed, 7 skipped", 0],
         ["tests echo '9 passed, 2 failed'; exit 1", "10 passed, 2 failed", 1],
         ["tests echo '9 passed, 0 failed'; exit 1", "10 passed, 1 failed", 1],
         ["tests echo oops", "1 passed, 1 failed", 1],
         ["one false", "1 passed, 1 failed", 1],
-        ["extra one false", "1 passed, 1 failed", 1],
         ["measure true", "1 passed, 0 failed", 0],
         ["measure false", "1 passed, 1 failed", 1],
-        ["report true", "1 passed, 0 failed", 0],
-        ["report false", "1 passed, 0 failed", 0],
         ["unknown true", "", 1],
     ] as const) {
         it(`reports the totals and the exit status for the job "${job}"`, () => {
@@ -91,40 +92,55 @@ describe(".ci/run", () => {
         assert.deepEqual(startOrder, ["long", "new", "short"]);
     });
 
-    it("skips only extra jobs when its time is up, and names them", () => {
-        const { output } = run("node .ci/queue.cjs -1", "extra one echo long\nextra one echo new\none echo short");
-        assert.match(output, /Skipped for lack of time.*\n {2}echo new\n[^]*\n2 passed, 0 failed, 1 skipped$/);
+    it("remembers the duration of a batch that has gained a file", () => {
+        writeFileSync(join(folder, ".ci/durations"), "  900 s  echo a.test.js -i\n");
+        const { output } = runQueue("one echo new", "one echo a.test.js b.test.js -i");
+        assert.match(output, /^.*started .*: echo a.test.js b.test.js -i\n/);
     });
 
-    it("passes over an extra job that would end too late", () => {
-        const jobs = ["long", "long", "short"].map((name) => `extra one echo ${name}`);
-        const { output } = run("node .ci/queue.cjs 600", jobs.join("\n"));
-        assert.match(output, /Skipped for lack of time.*\n {2}echo long\n[^]*\n2 passed, 0 failed, 1 skipped$/);
+    it("runs four jobs at a time", () => {
+        const { output } = runQueue(...Array.from({ length: 6 }, () => "one true"));
+        const events = [...output.matchAll(/^== \S+ (started|ok)/gm)].map(([, event = ""]) => event.charAt(0));
+        assert.equal(events.join(""), "ssssososoooo");
     });
 
-    it("gives every extra job a turn over several commits, even if no time is left", () => {
-        const names = ["a", "b", "c"];
-        writeFileSync(join(folder, ".ci/durations"), names.map((name) => `900 s  echo ${name}\n`).join(""));
-        const jobs = names.map((name) => `extra one echo ${name}`).join("\n");
-        const startedAt = (commit: string) =>
-            [...run(`node .ci/queue.cjs -1 ${commit}`, jobs).output.matchAll(/started .*: echo (\w+)/g)].map(
-                ([, name]) => name,
-            );
-        assert.deepEqual(["0000000c", "0000000d", "0000000e"].map(startedAt), [["a"], ["b"], ["c"]]);
+    for (const flag of ["", "--all"]) {
+        it(`runs exactly the jobs that ${flag} --list prints, however slow the start was`, () => {
+            const listed = run(`bash .ci/run ${flag} --list`).output.split("\n");
+            // Bash continues to count from an inherited value of SECONDS.
+            const started = run(`SECONDS=36000 bash .ci/run ${flag}`).output.match(/(?<=started \(.*?\): ).*/g);
+            assert.deepEqual(started?.sort(), listed.map((job) => job.replace(/^\w+ /, "")).sort());
+        });
+    }
+
+    it("adds the extra jobs to the short list with --all, and has no random seed", () => {
+        const short = run("bash .ci/run --list").output.split("\n");
+        const all = run("bash .ci/run --list --all").output.split("\n");
+        assert.deepEqual(
+            all.filter((job) => short.includes(job)),
+            short,
+        );
+        assert.deepEqual(
+            [short, all].map((jobs) => jobs.includes("tests mocha b.test.js")),
+            [false, true],
+        );
+        assert.deepEqual(
+            all.filter((job) => /RANDOM|soak(?!.*--(seed \d|planted))/.test(job)),
+            [],
+        );
     });
 
-    it("takes the turn from the checkout's commit", () => {
-        const skippedAt = (commit: string) => {
-            stubCommand("git", `echo ${commit}`);
-            return /Skipped for lack of time.*\n(.*)/.exec(run("SECONDS=3600 bash .ci/run").output)?.[1];
-        };
-        assert.notEqual(skippedAt("00000001"), skippedAt("00000005"));
+    it("builds the Pulumi CLI only on a machine that has none", () => {
+        assert.match(run().output, /building Pulumi/);
+        stubCommand("pulumi", "exit 0");
+        assert.doesNotMatch(run().output, /building Pulumi/);
     });
 
-    it("runs the extra jobs after a slow start only with --all", () => {
-        // Bash continues to count from an inherited value of SECONDS.
-        assert.match(run("SECONDS=3600 bash .ci/run").output, / 0 failed, \d+ skipped$/);
-        assert.match(run("SECONDS=3600 bash .ci/run --all").output, / 0 failed$/);
+    it("starts no job if the Pulumi CLI, which is built in the background, cannot be built", () => {
+        writeFileSync(join(folder, "test/world/tools/build-pulumi.sh"), "[ -e tried ] || { touch tried; exit 1; }");
+        const { status, output } = run();
+        assert.equal(status, 1);
+        assert.doesNotMatch(output, /started/);
     });
 
     it("prints a failed test while its job is running", () => {
@@ -151,5 +167,6 @@ describe(".ci/run", () => {
     it("fails if the test files cannot be listed", () => {
         rmSync(join(folder, "build/test-sets.cjs"));
         assert.equal(run().status, 1);
+        assert.equal(run("bash .ci/run --list").status, 1);
     });
 });

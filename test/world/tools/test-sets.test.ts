@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { before, describe, it } from "mocha";
+import { runsInMemory } from "../support/in-memory-files";
 import { root } from "../support/root";
 
 const requireFromRoot = createRequire(join(root, "package.json"));
@@ -17,12 +18,14 @@ interface MochaConfig {
 
 describe("the test sets", () => {
     let standard: MochaConfig, fast: MochaConfig, integration: MochaConfig, long: MochaConfig;
+    let jobs: string[];
 
     before(() => {
         standard = loadConfig(".mocharc.cjs");
         fast = loadConfig("build/fast.mocharc.cjs");
         integration = loadConfig("build/integration.mocharc.cjs");
         long = loadConfig("build/long.mocharc.cjs");
+        jobs = (requireFromRoot("./build/test-sets.cjs") as { ciJobs: () => string[] }).ciJobs();
     });
 
     it("run the tests that `npm test` excludes by tag in `npm run test:long`", () => {
@@ -37,10 +40,23 @@ describe("the test sets", () => {
         assert.equal(new Set(long.spec).size, long.spec.length, "npm run test:long lists a file twice");
     });
 
-    it("have a required CI job for each file of the integration and long tests", () => {
-        const { ciJobs } = requireFromRoot("./build/test-sets.cjs") as { ciJobs: () => string[] };
-        const jobFiles = ciJobs().flatMap((job) => (job.startsWith("tests ") ? (job.match(/dist\S+/g) ?? []) : []));
-        assert.deepEqual(jobFiles.sort(), [...new Set([...integration.spec, ...long.spec])].sort());
+    it("have exactly one CI job for each test that `npm test` leaves out", () => {
+        const countJobs = (file: string, otherFilter: RegExp): number =>
+            jobs.filter((job) => filesOf(job).includes(file) && !otherFilter.test(job)).length;
+        // The other shards divide what shard 0 leaves.
+        for (const file of integration.spec) assert.equal(countJobs(file, /SHARD=[1-9]|-g \S+$/), 1, file);
+        for (const file of long.spec) assert.equal(countJobs(file, /SHARD=[1-9]|--invert$/), 1, file);
+        for (const file of standard.spec) assert.equal(countJobs(file, /-g \S+$/), 0, file);
+        const unknown = jobs.flatMap(filesOf).filter((file) => ![...integration.spec, ...long.spec].includes(file));
+        assert.deepEqual(unknown, []);
+    });
+
+    it("never mix transports in a CI job, which would put all of its files on the slower one", () => {
+        const transportsOf = (job: string) => filesOf(job).map((file) => runsInMemory(file.replace("dist/test/", "")));
+        assert.deepEqual(
+            jobs.filter((job) => new Set(transportsOf(job)).size > 1),
+            [],
+        );
     });
 
     it("assign each test file to exactly one set, except for the lab and package tests", () => {
@@ -67,6 +83,10 @@ describe("the test sets", () => {
         assert.deepEqual(slowFiles.filter(isFast), []);
     });
 });
+
+function filesOf(job: string): string[] {
+    return job.match(/dist\S+/g) ?? [];
+}
 
 /** Loads a Mocha configuration as if the command line named no test files. */
 function loadConfig(file: string): MochaConfig {

@@ -1,0 +1,20 @@
+/**
+ * Path prefixes of the test files that repeat operations on many simulated clusters, and so use the faster in-memory
+ * transport. All other files use the "wire" transport: real SSH, TLS and gRPC, and real provider processes.
+ */
+const IN_MEMORY = [
+    /^scenes\/e2e\/(aliases|controllers-in-state)/,
+    /\/(adoption|adopting-guide|advice|combined-\w+|components|dead-machines|declared-cluster|drift)\.e2e\./,
+    /\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)\.e2e\./,
+    /\/(printed-programs|readme|rebuild|reinstall|removal|resource-options)\.e2e\./,
+    /^scenes\/examples\/clouds/,
+    /^scenes\/(matrix\/|states\/|interrupted\/(killed(?!.*\.e2e\.)|another-between|others-at-work|power-cut))/,
+    /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|health\/)/,
+    /^operations\/(upgrade-|version-checks|reverted-update|restart-triggers|living-node|layout)/,
+    /^(scenes\/lifecycle\/(drain|mke|dead-predecessor)|preview\/live-existing|docs\/sequences)/,
+];
+
+/** `file` is relative to `dist/test`. A process uses that transport only if this holds for all of its files. */
+export function runsInMemory(file: string): boolean {
+    return IN_MEMORY.some((pattern) => pattern.test(file));
+}
