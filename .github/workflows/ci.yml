@@ -1,23 +1,27 @@
+# The short list of tests, on one version of Node.js. nightly.yml calls this workflow for the rest.
 name: CI
 on:
   push:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      node: { type: string, required: true }
+      all: { type: boolean, required: true }
 permissions:
   contents: read
 jobs:
-  all:
+  test:
     runs-on: ubuntu-latest
-    timeout-minutes: 150
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
+    timeout-minutes: ${{ inputs.all && 180 || 60 }}
+    # Only the runs of one pull request share a group.
+    concurrency:
+      group: ci-${{ github.event.pull_request.number || format('{0}-{1}', github.run_id, inputs.node) }}
+      cancel-in-progress: true
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: "${{ matrix.node }}", cache: npm }
+        with: { node-version: "${{ inputs.node || 20 }}", cache: npm }
       - uses: actions/setup-go@v5
         with: { go-version: stable, cache: false }
       - uses: actions/cache@v4
@@ -26,4 +30,4 @@ jobs:
             ~/.cache/pulumi-mke
             ~/.pulumi/bin
           key: programs-${{ runner.os }}-${{ hashFiles('test/world/lab/components.sh', 'test/world/tools/build-pulumi.sh') }}
-      - run: sudo --preserve-env=HOME,PATH bash .ci/run --all
+      - run: sudo --preserve-env=HOME,PATH bash .ci/run ${{ inputs.all && '--all' || '' }}

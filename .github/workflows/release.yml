@@ -7,7 +7,7 @@ permissions:
   contents: read
 jobs:
   ci:
-    uses: ./.github/workflows/ci.yml
+    uses: ./.github/workflows/nightly.yml
   publish:
     needs: ci
     permissions:
