@@ -19,6 +19,7 @@ import { type Findings, NO_FINDINGS } from "../decide/preview/findings";
 import { type ForecastContext, predictCluster } from "../decide/preview/live-preview";
 import { type FutureNode, refuseCollision } from "../decide/join/future-joins";
 import { findDownPredecessors } from "../decide/dead-nodes/predecessors";
+import { assumeErasedMembers } from "../decide/dead-nodes/wiped-nodes";
 import { isRefusal } from "../decide/plans/refusal";
 import { upgradeByJoin } from "../decide/upgrade/upgrade-by-join";
 import { type AddPlanWithHost, isJoin } from "../decide/tasks/add";
@@ -35,6 +36,7 @@ import { type ConnectedDryRun, withDryRun } from "../operations/dry-run";
 import { tryConnectAndProbe } from "../operations/reconcile/other-hosts";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
+import { withWipedNodes } from "../operations/reconcile/wiped-nodes";
 import type { NodeOutputs } from "../state/outputs";
 import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
@@ -80,8 +82,9 @@ export async function checkCreate(
 
 /** For a machine that does not exist yet, checks only whether the cluster is healthy enough for a join. */
 export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInputs): Promise<void> {
-    return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current, { kube }) => {
-        const cluster = clusterBeforeJoin(check, current, inputs);
+    const { run } = check;
+    return withClusterFacts(run, withPreviewTimeouts(inputs), async (current, { kube }) => {
+        const cluster = clusterBeforeJoin(check, await withWipedNodes({ run, inputs }, current), inputs);
         const node = { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] };
         announceMkeRestart(check, node);
         return checkJoinObstacles(check, node, kube);
@@ -98,7 +101,7 @@ function clusterBeforeJoin(
     inputs: NodeInputs,
 ): ClusterFacts {
     const { removed, joined } = earlierSteps.summarizeBefore(cluster.helperController.clusterId);
-    return predictCluster(cluster, {
+    return predictCluster(assumeErasedMembers(cluster), {
         removed,
         joined: joined.filter((host) => !haveCommonAddress([host], [inputs.host])),
     });

@@ -1,6 +1,8 @@
 /** Shows the run's obstacles (run/obstacles.ts) what the live preview has found. */
 import type { Kube } from "../adapters/kube";
 import { MkeError } from "../basics/errors";
+import { shortList } from "../basics/text";
+import { assumeErasedMembers } from "../decide/dead-nodes/wiped-nodes";
 import { healthCheckExemptions } from "../decide/removal/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
 import { findObstacles, type RefusedObstacle } from "../decide/health/obstacles";
@@ -21,9 +23,11 @@ import { assessLiveness } from "../decide/dead-nodes/liveness";
 import type { Facts } from "../decide/tasks/facts";
 import { optionsOf } from "../model/options/defaults";
 import type { NodeInputs } from "../model/inputs";
+import { removeUnreachableCommand } from "../model/program/intent";
 import { isTargeted } from "../model/program/pulumi-command";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { replacementContextOf, replacesRemovedDeadNode } from "../operations/reconcile/remove-dead";
+import { unreachableHostsFromEnv } from "../run/permissions";
 import type { NodeOutputs } from "../state/outputs";
 import { requireOtherWorkerChanges } from "../operations/update/skipped-worker";
 import { type LivePreviewContext, type LiveReport, OTHER_RESOURCES_ADVICE } from "./live-report";
@@ -56,17 +60,32 @@ export async function checkJoinObstacles(context: LivePreviewContext, node: Bloc
 /** `followsDeadNode`: the node replaces a dead one that has left the cluster already. */
 export function reportJoinObstacles(
     context: LivePreviewContext,
-    node: BlockedNode,
+    blockedNode: BlockedNode,
     step: "join" | "replacement",
     followsDeadNode = false,
 ): void {
+    const node = { ...blockedNode, cluster: assumeErasedMembers(blockedNode.cluster) };
     const replacement = replacementContextOf(context.run, node);
     const problems = findLastingProblems(context, node, replacement, { nodeNames: [node.nodeName], memberIds: [] });
     // The successor of a dead node tolerates other broken nodes. But etcd admits no member while another one is down.
     const isRepair =
         followsDeadNode || findDownPredecessors(replacement, node.cluster).some((each) => each.mayRemoveUnreachable);
     const blocksRepair = ({ isNodeProblem }: Problem): boolean => node.inputs.role !== "worker" && !isNodeProblem;
+    if (problems.some(({ isWiped }) => isWiped)) failOnLateRebuild(context, node, step);
     reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
+}
+
+/** A control plane's other controllers depend on its first, so the first one's join cannot wait for their rebuilds. */
+function failOnLateRebuild({ run, report }: LivePreviewContext, { inputs, cluster }: BlockedNode, step: string): void {
+    const { prefix = "", hosts: listed = [] } = run.program.componentOf(inputs) ?? {};
+    const [first, ...others] = listed.map(({ key }) => prefix + key);
+    const late = (cluster.wipedNodes ?? []).filter(({ owner }) => others.includes(owner));
+    if (inputs.owner !== first || late.length === 0) return;
+    const hosts = late.map(({ host }) => host);
+    const what = `k0s was wiped from ${shortList(hosts)}, and Pulumi starts the rebuild only after this step`;
+    const command = `${removeUnreachableCommand([...unreachableHostsFromEnv(), ...hosts])} --refresh`;
+    const advice = `Run \`${command}\`, which removes the wiped etcd member first.`;
+    report.fail(`the ${step}`, inputs.host, { ...refuse(what, [], "quorum"), advice });
 }
 
 /** Call for a removal that `isAboutOtherNodes`. They block only a healthy controller. */
@@ -157,6 +176,11 @@ export function reportSkippedHost(
         run.rolloutOf(old.clusterId).obstacles.recordUnchanged(old);
         if (missesTurn) requireOtherWorkerChanges(run, old, inputs);
     });
+}
+
+/** Call for an update that is deferred as a whole. */
+export function reportUnchanged({ run, report }: LivePreviewContext, old: NodeOutputs): void {
+    failOnError(report, () => run.rolloutOf(old.clusterId).obstacles.recordUnchanged(old));
 }
 
 /** An error that a live check throws would only be reported as "not checked". */

@@ -22,7 +22,13 @@ import { withoutNewMaintenance } from "../state/pending-maintenance";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
-import { failOnChangedHostKey, reportObstacles, reportSkippedHost, reportUnredirectableWorker } from "./live-obstacles";
+import {
+    failOnChangedHostKey,
+    reportObstacles,
+    reportSkippedHost,
+    reportUnchanged,
+    reportUnredirectableWorker,
+} from "./live-obstacles";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
 import { optionsOf } from "../model/options/defaults";
@@ -78,6 +84,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             };
             if (isRefusal(plan) && plan.unannounced !== undefined) {
                 report.warn(`the update would be deferred: ${plan.what}. To include it, run \`pulumi up --refresh\`.`);
+                reportUnchanged(check, old);
                 return true;
             }
             if (isRefusal(plan)) {

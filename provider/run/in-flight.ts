@@ -54,6 +54,8 @@ export class InFlightOperations {
     /** By cluster and kind: the stored node whose operation ended last. Its settings serve to clean up after the run. */
     readonly lastEnded = new Map<string, TrackedNode>();
     private readonly actions = new Map<TrackedNode, Action>();
+    /** The cluster ID and the name of each node whose update has begun. */
+    private readonly begunUpdates = new Set<string>();
     /** How often each host has been removed as a controller. */
     private readonly removalCounts = new Map<string, number>();
     /**
@@ -64,6 +66,7 @@ export class InFlightOperations {
 
     async track<T>(node: TrackedNode, action: Action, run: () => Promise<T>): Promise<T> {
         this.actions.set(node, action);
+        if (action === "update") this.begunUpdates.add(`${node.state.clusterId} ${nameOf(node)}`);
         try {
             const result = await run();
             const { host } = node.inputs;
@@ -145,6 +148,18 @@ export class InFlightOperations {
             .filter(([{ state }]) => state.clusterId === clusterId)
             .filter(([node, action]) => action === "remove" || node.mayRebuild === true || node.isStarting === true)
             .map(([node]) => nameOf(node));
+    }
+
+    hasBegunUpdate(clusterId: string, nodeName: string): boolean {
+        return this.begunUpdates.has(`${clusterId} ${nodeName}`);
+    }
+
+    /** Those of the nodes whose update is running, unless that update waits for a join. */
+    selectUpdating(clusterId: string, nodeNames: readonly string[]): string[] {
+        return this.nodesWithAction("update")
+            .filter(({ state, awaitsControllerJoin }) => state.clusterId === clusterId && awaitsControllerJoin !== true)
+            .map(nameOf)
+            .filter((name) => nodeNames.includes(name));
     }
 
     /** Names of the nodes that are being removed and are of the same kind (worker or controller) as the given node. */

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { RefusedError } from "../../provider/basics/errors";
 import { RESOURCES } from "../world/sim";
 import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { currentRun } from "../world/support/provider";
@@ -11,7 +10,7 @@ describe("the Node of a wiped host", function () {
     let world: TestCluster;
     afterEach(() => world.close());
 
-    it("is named to other operations, with the command that takes it away, and goes when the host is removed", async () => {
+    it("does not block a join, and goes when the host is removed", async () => {
         world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const made = await world.create("w1");
@@ -20,14 +19,9 @@ describe("the Node of a wiped host", function () {
         host.replaceWithBlankMachine();
         host.machineId = machineId;
         await world.settle();
-        const add = () => world.create("c3", { backup: { skip: true } });
-        await assert.rejects(
-            add(),
-            (error: Error) => error instanceof RefusedError && /`kubectl delete node w1`/.test(error.message),
-        );
+        await world.create("c3", { backup: { skip: true } });
         await TestCluster.providerFor("w1").delete(made.id, made.outs);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1"), undefined);
-        await add();
     });
 
     it("is ignored by the health checks of its run while it is rebuilt or removed", async () => {

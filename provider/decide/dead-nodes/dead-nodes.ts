@@ -36,7 +36,11 @@ export function livenessOf(identity: KnownNode, cluster: ClusterFacts): NodeLive
 /** True if this host has the member's peer address, but neither a k0s service nor k0s data. */
 export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): boolean {
     // A member without a name has never started, and may be joining right now.
-    return name !== "" && haveCommonAddress(host.addresses, peerHosts) && !hasK0sState(host);
+    return name !== "" && isErasedHostAt(peerHosts, host);
+}
+
+export function isErasedHostAt(addresses: readonly string[], host: HostFacts): boolean {
+    return haveCommonAddress(host.addresses, addresses) && !hasK0sState(host);
 }
 
 /** True if the node's etcd member is healthy and its Node is Ready. It may lack one of the two, but not both. */

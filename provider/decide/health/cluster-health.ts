@@ -17,6 +17,8 @@ import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { areWithinSkew } from "../upgrade/controller-versions";
 import { assessLiveness } from "../dead-nodes/liveness";
+import { isWipedMember, rebuildAdvice } from "../dead-nodes/wiped-nodes";
+import { isUnmanaged } from "./autoscaled";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
@@ -28,6 +30,9 @@ import type { Topic } from "../../basics/topics";
 export const NOT_READY_GRACE_MS = 60_000;
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
+
+const REFRESH_ADVICE =
+    "If a node is down but its host responds, `pulumi up --refresh` in its stack repairs or rebuilds it.";
 
 /** The nodes and members that the health check ignores, such as those that the operation itself changes. */
 export interface HealthExemptions {
@@ -69,6 +74,8 @@ export interface Problem {
     readonly topic?: Topic;
     /** The problem concerns a Node, not etcd. */
     readonly isNodeProblem?: true;
+    /** The node's host no longer has k0s, so nothing but its rebuild ends the problem. */
+    readonly isWiped?: boolean;
     readonly advice?: readonly string[];
     /** Set if only a change to certain nodes can end the problem. */
     readonly obstacle?: Obstacle;
@@ -123,11 +130,13 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
     if (member.learner) return [persistentProblem(`${memberLabel} is a learner`, "unhealthy-bystander")];
     if (member.health === "healthy") return [];
     const healthText = member.health === "unhealthy" ? "is not healthy" : "could not be confirmed healthy";
+    const isWiped = isWipedMember(member.id, cluster);
     return [
         {
             ...persistentProblem(`${memberLabel} ${healthText}`, "unhealthy-bystander"),
-            advice: [deadControllerAdvice(cluster)],
-            ...(heartbeatAge(member, cluster) >= DEAD_AFTER_MS && {
+            isWiped,
+            advice: isWiped ? [rebuildAdvice(cluster)] : [REFRESH_ADVICE, deadControllerAdvice(cluster)],
+            ...((isWiped || heartbeatAge(member, cluster) >= DEAD_AFTER_MS) && {
                 obstacle: { nodes: [member.name.toLowerCase()], tolerated: 0 },
             }),
         },
@@ -185,13 +194,18 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         const transient = isTransient(node) || (workers.has(node) && mayFallWithinLimit);
         const advice: string[] = [];
         if (awaitsNetwork(node)) advice.push(CNI_ADVICE);
+        const isWiped = cluster.wipedNodes?.some(({ nodeName }) => nodeName === node.name) === true;
+        const isStale = !isWiped && isDeletableDeadNode(node, cluster);
+        if (isWiped) advice.push(rebuildAdvice(cluster));
+        if (isStale && !isUnmanaged(node)) advice.push(REFRESH_ADVICE);
         if (workers.has(node)) advice.push(toleranceAdvice(notReadyWorkers.length));
-        if (isDeletableDeadNode(node, cluster)) advice.push(staleNodeAdvice(node));
+        if (isStale) advice.push(staleNodeAdvice(node));
         return {
             what,
             transient,
             topic: "unhealthy-bystander",
             isNodeProblem: true,
+            isWiped,
             advice,
             ...(workers.has(node) && { obstacle }),
         };
@@ -241,7 +255,7 @@ function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
  */
 function staleNodeAdvice({ name }: NodeObject): string {
     return (
-        `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`. ` +
+        `The kubelet of Node ${name} has stopped: if its machine is gone, or was wiped and has no resource, run \`kubectl delete node ${name}\`. ` +
         "Deleting a Node prevents moving its local volumes."
     );
 }

@@ -22,9 +22,10 @@ type ObstacleFacts = Pick<Facts, "cluster" | "inputs"> & { readonly run: Pick<Fa
 
 /** `subject` names the operation that the problems block. */
 export function findObstacles(facts: ObstacleFacts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
-    if (!optionsOf(facts.inputs).failsOnObstacles) return [];
-    return problems.flatMap(({ what, transient, obstacle, topic, advice = [] }) => {
-        if (transient || obstacle === undefined) return [];
+    const { failsOnObstacles } = optionsOf(facts.inputs);
+    return problems.flatMap(({ what, transient, obstacle, topic, isWiped = false, advice = [] }) => {
+        // Neither time nor another provider's resource brings a wiped node back.
+        if (transient || obstacle === undefined || !(failsOnObstacles || isWiped)) return [];
         const nodes = obstacle.nodes.filter(
             (name) => !isWorkerOutOfReach(name, facts) && !isControllerOutOfReach(name, facts),
         );

@@ -2,6 +2,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { majority } from "../../model/membership/majority";
+import { isWipedMember } from "../dead-nodes/wiped-nodes";
 
 /**
  * Advises how to manually remove the unhealthy etcd members that block a join. Returns no advice if etcd lacks the
@@ -13,7 +14,8 @@ import { majority } from "../../model/membership/majority";
  *
  * `members` is etcd's own member list. `etcdMembers` holds k0s's EtcdMember objects in the Kubernetes API.
  */
-export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "members" | "etcdMembers">): string[] {
+export function manualLeaveAdvice(cluster: Pick<ClusterFacts, "members" | "etcdMembers" | "wipedNodes">): string[] {
+    const { members, etcdMembers } = cluster;
     const voters = members.filter(({ learner }) => !learner);
     if (voters.filter(({ health }) => health === "healthy").length < majority(voters.length)) return [];
     // `k0s etcd leave` selects the member by address, so advise it only if no other member shares that address.
@@ -21,6 +23,7 @@ export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "
         members.every((other) => other === member || !haveCommonAddress(other.peerHosts, member.peerHosts));
     return voters
         .filter((member) => member.health === "unhealthy" && hasUniqueAddress(member))
+        .filter(({ id }) => !isWipedMember(id, cluster))
         .flatMap(({ id, peerHosts: [address] }) => {
             if (address === undefined) return [];
             const commands = [

@@ -34,6 +34,7 @@ import {
     refuseWrongHost,
 } from "../plans/plan-common";
 import type { AddPlan, ReachableSituation, PartialJoinCleanup } from "../plans/plan-types";
+import { isWipedMember, rebuildAdvice } from "../dead-nodes/wiped-nodes";
 import { manualLeaveAdvice } from "./leave-advice";
 import { UNFINISHED_JOIN_ADVICE, mayAdd } from "../etcd/quorum";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -209,7 +210,8 @@ function refuseQuorumRisk(situation: ReachableSituation, { steps, undo }: AddOut
     const quorumDecision = mayAdd(toMemberAddition(members, inputs.maxControllers));
     if (quorumDecision.ok) return undefined;
     const leaveAdvice = quorumDecision.isLimit ? [] : manualLeaveAdvice(situation.cluster);
-    const advice = [quorumDecision.advice, ...leaveAdvice].join(" ");
+    const isRebuildDue = !quorumDecision.isLimit && members.some(({ id }) => isWipedMember(id, situation.cluster));
+    const advice = [isRebuildDue ? rebuildAdvice(situation.cluster) : quorumDecision.advice, ...leaveAdvice].join(" ");
     const refusal = { ...refuse(quorumDecision.why, members.map(describeMemberHealth), "quorum"), advice };
     // `isLimit` means that `maxControllers` would be exceeded.
     return quorumDecision.isLimit ? { ...refusal, failsWithoutWaiting: true } : refusal;

@@ -4,12 +4,14 @@
  * this file applies that to the nodes that the cluster's annotations describe (`RecordedNode`).
  */
 import { haveCommonAddress } from "../../model/addresses";
-import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex, tryParseMemberId, type NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
 import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/membership/node-identity";
 import { stackOfOwner } from "../../model/program/owner";
 import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
+import { hasHeartbeat } from "../dead-nodes/liveness";
+import { listUnneededForJoin } from "../dead-nodes/wiped-nodes";
 import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "../health/cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
@@ -47,10 +49,26 @@ export function departingControllers(cluster: ClusterFacts, owner: string, depar
     return selectDepartingNodes("controller", recordedControllers(cluster, []), owner, departures);
 }
 
+/** The other nodes of `owner`'s stack that are down, and that the program keeps. */
+export function listKeptDownNodes(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
+    const selectKept = (kind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] => {
+        const others = nodes.filter((node) => node.owner !== owner && stackOfOwner(node.owner) === stackOfOwner(owner));
+        const departing = selectDepartingNodes(kind, others, owner, departures, { includesReleased: true });
+        return others.filter((node) => !departing.includes(node));
+    };
+    const downIds = cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
+    const controllers = recordedControllers(cluster, []).filter(({ memberId = "" }) => downIds.includes(memberId));
+    const silent = cluster.nodes.filter((node) => !node.ready && !hasHeartbeat(node, cluster));
+    return [
+        ...selectKept("controller", controllers),
+        ...selectKept("worker", recordedWorkers({ ...cluster, nodes: silent })),
+    ];
+}
+
 /**
  * Adds the departing nodes to the nodes that an operation's cluster health check ignores. For example, the program
  * drops the broken worker w1 and adds w2. Pulumi runs deletes last and skips them after a failure. If w1 made the
- * create of w2 fail, w1 would never be deleted.
+ * create of w2 fail, w1 would never be deleted. Also adds the wiped nodes that a join does not need.
  */
 export function exemptDeparting(
     exemptions: HealthExemptions,
@@ -61,7 +79,9 @@ export function exemptDeparting(
     const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
     const select = (nodeKind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] =>
         selectDepartingNodes(nodeKind, nodes, owner, departures, { includesReleased: true });
-    const departingNodes = [
+    const { purpose = "join" } = exemptions;
+    const ignored = [
+        ...(purpose === "join" ? listUnneededForJoin(kind, cluster) : []),
         ...select("worker", notReadyWorkers),
         // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
         ...(kind === "worker" ? select("controller", recordedControllers(cluster, [])) : []),
@@ -72,13 +92,10 @@ export function exemptDeparting(
             ...exemptions.nodeNames,
             // The Nodes that another operation of this run is removing, rebuilding or starting right now.
             ...departures.inFlightNodeNames,
-            ...departingNodes.map(({ nodeName }) => nodeName),
+            ...ignored.map(({ nodeName }) => nodeName),
             ...cluster.nodes.filter((node) => isHalfRemoved(node, owner, cluster)).map(({ name }) => name),
         ],
-        memberIds: [
-            ...exemptions.memberIds,
-            ...departingNodes.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []),
-        ],
+        memberIds: [...exemptions.memberIds, ...ignored.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? [])],
     };
 }
 

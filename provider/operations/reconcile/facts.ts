@@ -46,6 +46,7 @@ import { withRepairObstacles } from "./repair-obstacles";
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
+import { withWipedNodes } from "./wiped-nodes";
 import { withWorkerGroup } from "./worker-group";
 
 /**
@@ -216,7 +217,9 @@ async function gatherSituation(
     const { inputs, state, target } = session;
     const [firstProbe, cluster] = await Promise.all([
         probe(),
-        pendingCluster.then((facts) => withWorkerGroup(session, facts)),
+        pendingCluster
+            .then((facts) => withWorkerGroup(session, facts))
+            .then((facts) => (action === "add" || action === "remove" ? withWipedNodes(session, facts) : facts)),
     ]);
     // A probe fails either because the host is unreachable or because its SSH host key has changed. A changed key may
     // mean that a new machine has the address.

@@ -22,6 +22,7 @@ import { isLastController } from "../../decide/tasks/remove";
 import type { HeldLock } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/in-flight";
+import { awaitRebuilds } from "./await-rebuilds";
 import { awaitBootingMachine } from "./booting-machine";
 import { connectOrRequestRetry } from "./connect";
 import { gatherFacts, type ProgressSource } from "./facts";
@@ -40,6 +41,7 @@ import {
     avoidRejectingHelper,
     avoidUnfinishedHelper,
 } from "./unsuitable-helper";
+import { announceWipedRemovals } from "./wiped-nodes";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
@@ -137,6 +139,8 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     if (isSkipDeletePlan(plan)) return skipDelete(plan, log);
     const earlyResult = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
     if (earlyResult !== undefined) return { done: earlyResult };
+    const rebuildRetry = awaitRebuilds(session, task.action, facts);
+    if (rebuildRetry !== undefined) return rebuildRetry;
     // Wait for the operations ahead, then start a new round. After a refusal, wait only if those operations may remove
     // its cause (`mayResolveInRun`).
     const isWorthWaiting = !isRefusal(plan) || plan.mayResolveInRun === true;
@@ -184,6 +188,7 @@ async function replanAndApply<P extends Plan, T>(
     const { blockingDeadNodes: deadNodes = [] } = plan;
     if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
     await task.beforeRemovingDead?.({ session, facts, plan, held });
+    announceWipedRemovals(facts.cluster, deadNodes);
     return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
 }
 

@@ -194,10 +194,11 @@ async function readWithExemptions(
     deadline: Deadline,
     cachedFacts?: ClusterFacts,
 ): Promise<{ readonly facts: ClusterFacts; readonly exemptions: HealthExemptions }> {
-    const [facts, leases] = await Promise.all([
+    const [current, leases] = await Promise.all([
         cachedFacts ?? readCluster(cluster, { lease: heldLock.lease }, deadline),
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
+    const facts = { ...current, wipedNodes: clusterFacts.wipedNodes };
     const { nodeNames, unconfirmedNodeNames, isControlPlaneChanging } = watcher.classifyLeases(leases, facts.nodes);
     const exemptWithLockHolders = { ...baseExemptions, nodeNames: [...baseExemptions.nodeNames, ...nodeNames] };
     const exemptWithDeparting = exemptDeparting(

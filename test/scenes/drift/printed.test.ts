@@ -68,7 +68,7 @@ describeScenes("the drift that a command prints", __filename, [
             installK0sBinary(c2.files, "v1.36.4+k0s.0");
             await scene.up({}, { refresh: true });
             assert.doesNotMatch(scene.warnings, /ends this warning/);
-            installK0sBinary(c2.files, runningVersion(c2));
+            installK0sBinary(c2.files, runningVersion(c2) ?? assert.fail());
             await scene.up();
             assertPrintedOnce(scene, /^c2: warning: not repaired by up: .* `pulumi up --refresh` ends this warning/);
             await scene.up({}, { refresh: true });

@@ -1,0 +1,30 @@
+/**
+ * A node is "wiped" if the program keeps it, but its host no longer has k0s. Only its own update rebuilds it, in a run
+ * that has announced the rebuild (safety.md 42). This file decides what such a node means for the other nodes.
+ */
+import { shortList } from "../../basics/text";
+import { type ClusterFacts, tryParseMemberId, type WipedNode } from "../../model/cluster";
+import type { NodeKind } from "../../model/inputs";
+
+/** A join needs no other worker, and a worker's join needs only quorum. A new etcd member needs every voter. */
+export function listUnneededForJoin(kind: NodeKind, { wipedNodes = [] }: ClusterFacts): WipedNode[] {
+    return wipedNodes.filter(({ memberId }) => kind === "worker" || memberId === undefined);
+}
+
+export function isWipedMember(id: bigint, { wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): boolean {
+    return memberIdsOf(wipedNodes).includes(id);
+}
+
+/** For a preview, which does not probe for `erasedMembers`. */
+export function assumeErasedMembers(cluster: ClusterFacts): ClusterFacts {
+    return { ...cluster, erasedMembers: memberIdsOf(cluster.wipedNodes ?? []) };
+}
+
+export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): string {
+    const names = shortList(wipedNodes.map(({ nodeName }) => nodeName));
+    return `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change.`;
+}
+
+function memberIdsOf(nodes: readonly WipedNode[]): bigint[] {
+    return nodes.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []);
+}

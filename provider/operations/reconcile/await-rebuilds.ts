@@ -1,0 +1,60 @@
+/**
+ * Pulumi starts steps in any order. If a run rebuilds the wiped c2 and adds c4, the create of c4 may come first, and
+ * would be refused. So it waits for the update of c2. The same goes for a healthy controller that is deleted first.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Deadline } from "../../basics/deadline";
+import { isServing } from "../../decide/dead-nodes/dead-nodes";
+import { listUnneededForJoin } from "../../decide/dead-nodes/wiped-nodes";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
+import { hasK0sState } from "../../decide/join/bootstrap";
+import { listKeptDownNodes } from "../../decide/removal/departing-nodes";
+import type { Facts } from "../../decide/tasks/facts";
+import { nodeKindOf } from "../../model/inputs";
+import { type Action, waitForOtherOperations } from "../../run/in-flight";
+import type { RetryRequest } from "./retry-policy";
+import type { ManagedNode, Session } from "./session";
+import { findStoredOutputs } from "./wiped-nodes";
+
+/** Pulumi may not start the update before this operation has ended, as with `dependsOn` or `--parallel 1`. */
+const START_SECONDS = 30;
+const POLL_MS = 250;
+
+const nodesThatWaited = new WeakSet<ManagedNode>();
+
+/** Requests at most one retry for each operation. */
+export function awaitRebuilds({ node, run, log }: Session, action: Action, facts: Facts): RetryRequest | undefined {
+    if (nodesThatWaited.has(node) || run.program.isComplete) return undefined;
+    const { clusterId } = facts.cluster.helperController;
+    const mayBeRebuilt = (other: RecordedNode): boolean => {
+        const announced = run.outputs.announced.get(findStoredOutputs(run, clusterId, other)?.token);
+        const isWiped = facts.cluster.wipedNodes?.some(({ owner }) => owner === other.owner) === true;
+        // Nothing is announced until Pulumi has called the node's `diff`.
+        return announced === "erase" || (announced === undefined && isWiped);
+    };
+    const awaited = listNeededNodes(action, facts).filter(mayBeRebuilt);
+    if (awaited.length === 0) return undefined;
+    nodesThatWaited.add(node);
+    const wait = async (): Promise<undefined> => {
+        const deadline = Deadline.afterSeconds(START_SECONDS);
+        const isPending = (other: RecordedNode): boolean =>
+            mayBeRebuilt(other) && !run.inFlight.hasBegunUpdate(clusterId, other.nodeName);
+        while (awaited.some(isPending) && !deadline.expired && !run.isCancelled) await sleep(POLL_MS);
+        const names = awaited.map(({ nodeName }) => nodeName);
+        return waitForOtherOperations(() => run.inFlight.selectUpdating(clusterId, names), log);
+    };
+    // A worker's rebuild waits while its helper is being removed.
+    const beforeRetry = action === "remove" ? (): Promise<undefined> => run.inFlight.untracked(node, wait) : wait;
+    return { retryReason: "others-first", beforeRetry };
+}
+
+/** The nodes that are down, and that block the operation. A rebuild's own join and a resumed join wait for nothing. */
+function listNeededNodes(action: Action, { inputs, state, host, cluster, run }: Facts): RecordedNode[] {
+    const kind = nodeKindOf(inputs.role);
+    const isNewJoin = action === "add" && state.origin !== "rebuilt" && host !== undefined && !hasK0sState(host);
+    const removesVoter = action === "remove" && kind === "controller" && isServing(state, cluster);
+    if (!isNewJoin && !removesVoter) return [];
+    const unneeded = isNewJoin ? listUnneededForJoin(kind, cluster) : [];
+    const down = listKeptDownNodes(cluster, inputs.owner, run.departures);
+    return down.filter(({ owner }) => !unneeded.some((other) => other.owner === owner));
+}

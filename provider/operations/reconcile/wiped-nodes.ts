@@ -1,0 +1,80 @@
+/** Finds the wiped nodes (decide/dead-nodes/wiped-nodes.ts). Probes only the hosts of nodes that are down. */
+import { bestEffort } from "../../basics/best-effort";
+import { isErasedHostAt } from "../../decide/dead-nodes/dead-nodes";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
+import { risksLeakingCredentials } from "../../decide/join/early-copy";
+import { listKeptDownNodes } from "../../decide/removal/departing-nodes";
+import type { ClusterFacts } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
+import type { DepartingNode } from "../../model/program/intent";
+import type { Run } from "../../run/run";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { siblingInputs } from "./recorded-controller";
+import { stackLog } from "./stored-outputs";
+import { openTarget, probeBriefly } from "./target";
+
+/** A short timeout is safe, because nothing is concluded from a host that does not respond. */
+const PROBE_SECONDS = 5;
+
+/** The node whose operation needs the result. */
+interface Caller {
+    readonly run: Run;
+    readonly inputs: NodeInputs;
+}
+
+/** The result permits nothing destructive, so a run's operations share it. */
+const resultsByRun = new WeakMap<Run, Map<string, Promise<boolean>>>();
+
+export async function withWipedNodes(caller: Caller, cluster: ClusterFacts): Promise<ClusterFacts> {
+    const { run, inputs } = caller;
+    const { clusterId } = cluster.helperController;
+    const results = resultsByRun.get(run) ?? new Map<string, Promise<boolean>>();
+    resultsByRun.set(run, results);
+    const down = listKeptDownNodes(cluster, inputs.owner, run.departures(clusterId));
+    const areWiped = await Promise.all(
+        down.map((node) => {
+            const stored = findStoredOutputs(run, clusterId, node);
+            // Once Pulumi has shown the node's own credentials, they get a try too.
+            const key = [clusterId, node.owner, node.memberId, stored !== undefined].join();
+            const result = results.get(key) ?? isWiped(caller, clusterId, node, stored);
+            results.set(key, result);
+            return result;
+        }),
+    );
+    const wipedNodes = down.filter((_, index) => areWiped[index]);
+    return wipedNodes.length === 0 ? cluster : { ...cluster, wipedNodes };
+}
+
+/** With the user's permission, a join removes a wiped member, perhaps before the `diff` that announces its rebuild. */
+export function announceWipedRemovals({ wipedNodes = [] }: ClusterFacts, removed: readonly DepartingNode[]): void {
+    for (const { owner, host, nodeName } of wipedNodes)
+        if (removed.some((node) => node.owner === owner))
+            stackLog(owner, nodeName).warn(
+                `the wiped node ${nodeName} (${host}) leaves the cluster first, and what k0s has left on its host is ERASED`,
+            );
+}
+
+export function findStoredOutputs({ outputs }: Run, clusterId: string, node: RecordedNode): NodeOutputs | undefined {
+    const { memberId, nodeName: name, machineId = "" } = node;
+    return memberId === undefined
+        ? outputs.findStoredWorker(clusterId, { name, machineId })
+        : outputs.findMember(clusterId, memberId);
+}
+
+async function isWiped(
+    { run, inputs: own }: Caller,
+    clusterId: string,
+    { host, peerAddress = host }: RecordedNode,
+    stored: NodeOutputs | undefined,
+): Promise<boolean> {
+    if (run.unresponsiveHosts.has(stored?.host ?? host)) return false;
+    const inputs = stored === undefined ? siblingInputs(run, own, clusterId, { host }) : inputsFromOutputs(stored);
+    // A program that pins host keys gets no unverified connection.
+    const lacksPin = own.connection.hostKey !== undefined && inputs.connection.hostKey === undefined;
+    const needsKey = lacksPin || risksLeakingCredentials(inputs);
+    if (needsKey && stored === undefined) return false;
+    // A reinstalled machine has a new host key.
+    const target = openTarget({ inputs, state: needsKey ? { hostKey: stored?.hostKey } : {} });
+    const facts = await bestEffort(probeBriefly(target, inputs, PROBE_SECONDS));
+    return facts !== undefined && isErasedHostAt([peerAddress], facts);
+}

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { deleteEtcdData, resetK0s } from "../../world/engine/manual-changes";
+import type { Scene } from "../../world/engine/scene";
+import type { SceneProgram } from "../../world/engine/scene-program";
+import type { SimHost } from "../../world/sim";
+
+type Edit = Partial<SceneProgram>;
+
+const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
+const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { preview: "live" } } as const;
+const LABEL = { labels: { team: "a" } };
+const REFRESH = { refresh: true } as const;
+const MANUAL_COMMANDS = /kubectl delete node|etcd leave/;
+
+async function wipe(scene: Scene, name: string, damage: (host: SimHost) => unknown = resetK0s): Promise<void> {
+    damage(scene.sim.getHost(name));
+    await scene.wait(600);
+}
+
+async function deploy(scene: Scene, edit: Edit, options?: Parameters<Scene["up"]>[1]): Promise<void> {
+    assert.equal(await scene.preview(edit, options), "");
+    await scene.up(edit, options);
+}
+
+async function assertNeedsRefresh(scene: Scene, edit: Edit): Promise<void> {
+    for (const error of [await scene.preview(edit), await scene.tryUp(edit)]) {
+        assert.match(error, /k0s was wiped from \w+: run `pulumi up --refresh`/);
+        assert.doesNotMatch(error, MANUAL_COMMANDS);
+    }
+    await deploy(scene, edit, REFRESH);
+}
+
+describeScenes("a commit beside a wiped node", __filename, [
+    {
+        title: "joins a worker and a controller beside a wiped worker, which it does not rebuild unannounced",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "w1");
+            const edit = { cp: "c1 c2 c3 c4", pools: { pool: "w2 w1" }, all: LABEL };
+            await deploy(scene, edit);
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3", "c4", "w2"]);
+            await deploy(scene, edit);
+            assert.ok(scene.usable.includes("w1"));
+        },
+    },
+    {
+        title: "joins a worker beside a controller whose machine was reinstalled",
+        start: COMPONENTS,
+        remainingDrift: /^c2: /,
+        async play(scene) {
+            await wipe(scene, "c2", (host) => host.replaceWithBlankMachine());
+            await deploy(scene, { pools: { pool: "w1 w2" } });
+            assert.deepEqual(scene.usable, ["c1", "c3", "w1", "w2"]);
+        },
+    },
+    {
+        title: "needs a refresh to join a controller, which waits for the rebuild although Pulumi starts it first",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2");
+            await assertNeedsRefresh(scene, { cp: "c4 c1 c2" });
+            assert.deepEqual(scene.usable, ["c1", "c2", "c4", "w1"]);
+        },
+    },
+    {
+        title: "needs a refresh to join a controller without v1, if the wiped controller is not edited",
+        start: COMPONENTS,
+        async play(scene) {
+            await wipe(scene, "c2");
+            await assertNeedsRefresh(scene, { cp: "c1 c2 c4" });
+        },
+    },
+    {
+        title: "needs a refresh to remove a healthy controller beside a wiped worker",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "w1");
+            await assertNeedsRefresh(scene, { cp: "c1 c2" });
+        },
+    },
+    {
+        title: "names the refresh for a controller that has lost only its etcd data",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2", deleteEtcdData);
+            const edit = { cp: "c1 c2 c4" };
+            assert.match(await scene.preview(edit), /is blocked[^]*`pulumi up --refresh`/);
+            await deploy(scene, edit, REFRESH);
+        },
+    },
+    {
+        title: "reinstalls a healthy controller only after the rebuild",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2");
+            await deploy(scene, { per: { c1: { triggers: ["again"] } } }, REFRESH);
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3", "w1"]);
+        },
+    },
+    {
+        title: "replaces a control plane's first host, on which the rebuild depends, with the command that the preview names",
+        start: COMPONENTS,
+        async play(scene) {
+            await wipe(scene, "c2");
+            const edit = { cp: "c4 c2 c3" };
+            await deploy(scene, edit, { ...advisedOverride(await scene.preview(edit)), ...REFRESH });
+            assert.deepEqual(scene.usable, ["c2", "c3", "c4", "w1"]);
+        },
+    },
+    {
+        title: "does not hang if Pulumi runs one step at a time and starts with the join",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2");
+            const [edit, options] = [{ cp: "c4 c1 c2" }, { ...REFRESH, parallel: 1 }];
+            await scene.up(edit, { ...advisedOverride(await scene.tryUp(edit, options)), ...options });
+            assert.deepEqual(scene.usable, ["c1", "c2", "c4", "w1"]);
+        },
+    },
+]);
