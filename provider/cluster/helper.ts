@@ -85,11 +85,26 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         );
         return findHelperAmong({ ...request, expectedCluster }, candidates, failures, deadline);
     };
+    const tryPreviousControllers = async (): Promise<ClusterConnection | undefined> => {
+        const { candidates = [], clusterId, stack } = (await request.readPreviousControllers?.()) ?? {};
+        search.stack = stack;
+        return tryCandidates(candidates, [], { ...omitUndefined({ clusterId }), ...request.expectedCluster });
+    };
+    // A dead node can name no controller, and its successors have not joined. So step 7 must not wait for it.
+    const skipDeadTarget = async (error: unknown): Promise<ClusterConnection> => {
+        const isDeadMember =
+            error instanceof ConnectionError && error.retryable && request.expectedCluster.clusterId !== undefined;
+        const previous = isDeadMember ? await tryPreviousControllers() : undefined;
+        if (previous === undefined) throw error;
+        return previous;
+    };
     const connection =
         // 1. The listed candidates.
         (await tryCandidates(request.candidates)) ??
         // 2. Further controllers that the target knows of.
-        (await tryCandidates(await discoverViaTarget(request, search, deadline).catch(hostKeyMismatch.deferError))) ??
+        (await discoverViaTarget(request, search, deadline)
+            .catch(hostKeyMismatch.deferError)
+            .then(tryCandidates, skipDeadTarget)) ??
         // 3. Candidates that accepted the SSH login and then timed out. They are busy rather than down.
         (await retrySkipped(request, skipped, ({ hasTimedOut }) => hasTimedOut === true, deadline)) ??
         // 4. The target itself, if it is the only controller.
@@ -103,13 +118,9 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const late = await tryCandidates(lateCandidates ?? []);
     if (late !== undefined) return late;
     // 7. The controllers in the stack's state.
-    const { candidates = [], clusterId, stack } = (await request.readPreviousControllers?.()) ?? {};
-    const previous = await tryCandidates(candidates, [], {
-        ...omitUndefined({ clusterId }),
-        ...request.expectedCluster,
-    });
+    const previous = await tryPreviousControllers();
     if (previous !== undefined) return previous;
-    throw searchFailedError(request, { ...search, stack });
+    throw searchFailedError(request, search);
 }
 
 function searchFailedError(request: HelperRequest, { skipped, targetState, stack }: HelperSearch): MkeError {
@@ -153,7 +164,7 @@ interface HelperSearch {
     targetState?: SkippedCandidate;
     /** The target serves its cluster, and its etcd lists further members. */
     hasOtherMembers?: boolean;
-    readonly stack?: PreviousControllers["stack"] | undefined;
+    stack?: PreviousControllers["stack"] | undefined;
 }
 
 /** The skipped candidates that might belong to a cluster. */
