@@ -58,8 +58,23 @@ describe("the cause of a long wait", () => {
     });
 
     it("is not permanent during an import, even after its first line has scrolled away", () => {
-        const { isPermanent, summary } = after({ 4: LOG + LOADING, 8: FAILURE, 60: AGAIN });
+        const { isPermanent, summary } = after({ 4: LOADING + FAILURE, 8: FAILURE + AGAIN, 60: AGAIN });
         assert.deepEqual([isPermanent, summary], [false, "k0s is importing /var/lib/k0s/images/b.tar"]);
+    });
+
+    it("is the unreachable balancer, not an import whose end may have scrolled past unseen", () => {
+        const refused = lineWith("connection refused");
+        assert.equal(
+            after({ 4: LOADING, 20: refused }).summary,
+            "k0s may still be importing /var/lib/k0s/images/b.tar",
+        );
+        const { summary, advice = "", isPermanent } = after({ 4: LOADING, 20: refused, 80: refused });
+        assert.equal(
+            summary,
+            "the kubelet cannot reach the API through its node-local load balancer at 127.0.0.1:7443",
+        );
+        assert.match(advice, /\/var\/log\/pods\/kube-system_nllb-w9_/);
+        assert.equal(isPermanent, false);
     });
 
     it("gets a new grace period after an import", () => {

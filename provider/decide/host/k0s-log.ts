@@ -37,6 +37,7 @@ export interface LogFindings {
     readonly errors: readonly string[];
     /** The last line about an image bundle. */
     readonly bundle: BundleLine | undefined;
+    readonly lines: readonly string[];
 }
 
 interface BundleLine {
@@ -50,7 +51,8 @@ export function analyzeK0sLog(log: string): LogFindings {
     const faults = new Map<string, LoggedFault>();
     const errors = new Map<string, string>();
     let bundle: LogFindings["bundle"];
-    for (const line of log.split("\n")) {
+    const lines = log.split("\n").filter((line) => line !== "");
+    for (const line of lines) {
         const { message, error, source } = parseLine(line);
         // k0s also tries to import pulumi-mke's subdirectories of the images directory.
         if (message.includes("/images/.pulumi-mke-")) continue;
@@ -67,7 +69,7 @@ export function analyzeK0sLog(log: string): LogFindings {
             errors.set(source, error);
         }
     }
-    return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle };
+    return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle, lines };
 }
 
 /** The last errors of these processes, each of which k0s supervises. */

@@ -21,6 +21,11 @@ const PERMANENT_REASONS = ["ErrImageNeverPull", "InvalidImageName"];
  */
 const FAULT_GRACE_PERIOD = { log: 15_000, status: 30_000 };
 
+/** Milliseconds. A healthy worker's requests are refused too, until its balancer's pod has started. */
+const BALANCER_START_TIME = 60_000;
+/** Only through the node-local load balancer does a worker reach the API on a loopback address. */
+const LOCAL_API_FAILURE = /https:\/\/((?:127\.0\.0\.1|\[::1\]|localhost):\d+)\/apis?\//;
+
 export interface StartupEvidence {
     /** A monotonic clock, in milliseconds. */
     readonly observedAt: number;
@@ -58,6 +63,10 @@ export interface StartupDiagnosis {
 interface DiagnosisHistory {
     /** The latest log line about an image bundle. */
     readonly bundle: LogFindings["bundle"];
+    /** The log's last line, if every line since that of `bundle` has been seen. */
+    readonly seenUntil: string | undefined;
+    /** The `observedAt` since which requests to the node-local load balancer have failed. */
+    readonly balancerFailsSince: number | undefined;
     /** The fault that was the likeliest cause. */
     readonly primaryFault: PodFault | undefined;
     readonly faults: TrackedFaults;
@@ -94,17 +103,54 @@ export function diagnoseStartup(
         permanentFault ??
         blocking[0] ??
         (hasImportActivity ? undefined : keepIfStillBlocking(previous?.history.primaryFault, pods));
-    const importSummary = bundle?.importing && `k0s is importing ${bundle.importing}`;
+    // The end of an import may have scrolled past between two polls.
+    const isLogComplete = log.bundle !== undefined || log.lines.includes(previous?.history.seenUntil ?? "");
+    const balancer = node.isWorker && pods === undefined ? findFailingBalancer(log) : undefined;
+    const balancerFailsSince =
+        balancer === undefined ? undefined : (previous?.history.balancerFailsSince ?? observedAt);
+    const isBalancerLate = observedAt - (balancerFailsSince ?? observedAt) >= BALANCER_START_TIME;
+    const importing: Cause | undefined =
+        bundle?.importing === undefined
+            ? undefined
+            : { summary: `k0s ${isLogComplete ? "is" : "may still be"} importing ${bundle.importing}` };
+    const cause =
+        (isLogComplete ? importing : undefined) ??
+        (primaryFault && { summary: describeFault(primaryFault), advice: adviceFor(primaryFault, node) }) ??
+        (isBalancerLate && balancer !== undefined ? balancerCause(balancer, node) : importing);
     const details =
         primaryFault === undefined
             ? [...loggedFaults.map(describeFault), ...log.errors]
             : describeOtherCauses(primaryFault, blocking, bundle);
     return {
-        summary: importSummary ?? (primaryFault && describeFault(primaryFault)),
+        summary: cause?.summary,
         details,
-        advice: importSummary === undefined ? primaryFault && adviceFor(primaryFault, node) : undefined,
+        advice: cause?.advice,
         isPermanent: permanentFault !== undefined,
-        history: { bundle, faults: trackedFaults, primaryFault },
+        history: {
+            bundle,
+            seenUntil: isLogComplete ? log.lines.at(-1) : undefined,
+            balancerFailsSince,
+            faults: trackedFaults,
+            primaryFault,
+        },
+    };
+}
+
+interface Cause {
+    readonly summary: string;
+    readonly advice?: string;
+}
+
+/** The balancer's address, if the last errors include a failed request to it. */
+function findFailingBalancer({ errors }: LogFindings): string | undefined {
+    return LOCAL_API_FAILURE.exec(errors.join("\n"))?.[1];
+}
+
+function balancerCause(address: string, { nodeName }: StartingNode): Cause {
+    const logs = `/var/log/pods/${logDirectoryPrefix(`${BALANCER_POD_NAME}-${nodeName}`)}_*`;
+    return {
+        summary: `the kubelet cannot reach the API through its node-local load balancer at ${address}`,
+        advice: `Check the balancer's output in ${logs} on the host, and that the host reaches the controllers' API port.`,
     };
 }
 
