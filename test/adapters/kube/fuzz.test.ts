@@ -75,7 +75,10 @@ describe(`what an API server says, damaged (${FUZZ_SETTINGS})`, () => {
             fc.asyncProperty(corruptedText(list), async (text) => {
                 const calls = new KubeRequester(fakeTransport(() => ({ text })));
                 const found = await calls.listCustom(kind, parseEtcdMember).catch((error: unknown) => error);
-                if (!(found instanceof ApiError)) assert.equal((found as readonly unknown[]).length, members.length);
+                if (found instanceof ApiError) return;
+                // An edit can splice two items into one, which no client could notice.
+                const sent = JSON.parse(text) as { readonly items: readonly unknown[] };
+                assert.equal((found as readonly unknown[]).length, sent.items.length);
             }),
         );
     });
