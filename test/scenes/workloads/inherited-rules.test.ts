@@ -55,6 +55,15 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         },
     },
     {
+        title: "only warns in a preview that does not know a remaining worker's rules",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            assert.equal(await scene.preview(deleteW1(MOVE), { unknownInputs: { w3: ["drain"] } }), "");
+            assert.match(scene.warnings, /exists only on Node w1/);
+        },
+    },
+    {
         title: "inherits no rule that loses data",
         start,
         async play(scene) {
