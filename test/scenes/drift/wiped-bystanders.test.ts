@@ -37,7 +37,9 @@ describeScenes("a commit beside a wiped node", __filename, [
         start: PLAIN,
         async play(scene) {
             await wipe(scene, "w1");
-            const edit = { cp: "c1 c2 c3 c4", pools: { pool: "w2 w1" }, all: LABEL };
+            const grown = { pools: { pool: "w2 w1" } };
+            await deploy(scene, grown);
+            const edit = { ...grown, cp: "c1 c2 c3 c4", all: LABEL };
             await deploy(scene, edit);
             assert.deepEqual(scene.usable, ["c1", "c2", "c3", "c4", "w2"]);
             await deploy(scene, edit);
