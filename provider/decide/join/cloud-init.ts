@@ -6,7 +6,7 @@
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { acceptDegradedCommand } from "../../model/checks/health";
-import { nodeKindOf } from "../../model/inputs";
+import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { optionsOf } from "../../model/options/defaults";
 import { isServing } from "../dead-nodes/dead-nodes";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -30,9 +30,14 @@ export function refuseWhileCloudInitRuns(facts: Facts, acceptedNodes: readonly s
         ...refuse(what, []),
         stage: "waiting for cloud-init",
         begun: hasPartialChanges(facts),
-        advice:
-            `Run \`pulumi up\` again once \`cloud-init status\` reports that it is done, or raise \`timeouts.connect\` (${inputs.timeouts.connect} s). ` +
-            `If the user data never ends or waits for k0s, run ${acceptDegradedCommand([...acceptedNodes, inputs.host])}, and list all such new hosts, separated by commas. ` +
-            "That waives their health checks, and gives up no volume.",
+        advice: adviseOnCloudInit(inputs, acceptedNodes),
     };
+}
+
+export function adviseOnCloudInit(inputs: NodeInputs, acceptedNodes: readonly string[]): string {
+    return (
+        `Run \`pulumi up\` again once \`cloud-init status\` reports that it is done, or raise \`timeouts.connect\` (${inputs.timeouts.connect} s). ` +
+        `If the user data never ends or waits for k0s, run ${acceptDegradedCommand([...acceptedNodes, inputs.host])}, and list all such new hosts, separated by commas. ` +
+        "That waives their health checks, and gives up no volume."
+    );
 }

@@ -1,8 +1,11 @@
 /** Handles a new machine that accepts SSH connections while cloud-init or a hook is still configuring it. */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { HostChangedError } from "../../basics/errors";
+import { HostChangedError, RefusedError } from "../../basics/errors";
 import { withExistingNodeName } from "../../decide/host/names";
+import { adviseOnCloudInit } from "../../decide/join/cloud-init";
 import type { NodeInputs } from "../../model/inputs";
+import { optionsOf } from "../../model/options/defaults";
+import { isHealthWaived } from "../node/node-host";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
 import { stageValue, loggedStage, withWarning } from "../stage";
 import { reprobe } from "../reprobe";
@@ -34,6 +37,19 @@ export const waitForCloudInit = loggedStage(
         );
     },
 );
+
+/** Before a healthy controller is removed. `successor` may have joined in an earlier run, which replaced nothing. */
+export async function requireSettledSuccessor(successor: HostOperation): Promise<void> {
+    const { hostFacts, inputs, nodeName, acceptedDegradedNodes } = successor;
+    if (hostFacts.runsCloudInit !== true || !optionsOf(inputs).requiresFinishedCloudInit) return;
+    if (isHealthWaived(successor) || (await waitForCloudInit(successor))) return;
+    throw new RefusedError({
+        stage: CLOUD_INIT_STAGE,
+        host: inputs.host,
+        what: `cloud-init is still running on ${nodeName} and may reboot it, so no other controller is removed yet`,
+        advice: adviseOnCloudInit(inputs, acceptedDegradedNodes),
+    });
+}
 
 /**
  * Throws `HostChangedError` if `hooks.beforeAdd` has renamed the host. That error restarts the join, so that the new

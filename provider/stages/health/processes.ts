@@ -8,6 +8,7 @@ import { listComponentErrors } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
 import { acceptDegradedAdvice } from "../../model/checks/health";
 import type { SupervisedProcess } from "../../model/host";
+import { requireSettledSuccessor } from "../checks/new-host";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation, Operation } from "../operation";
 import { onlyIf, stage, withWarning, type Outcome } from "../stage";
@@ -90,6 +91,10 @@ export async function requireSuccessorProcesses({
         successors.length > 0
             ? successors.map((peer) => peer.open())
             : controllers.map((peer) => checkOrWarn(log, `the processes of ${peer.nodeName}`, peer.open()));
-    for (const peer of await Promise.all(probes))
-        if (peer !== undefined && findFailingProcesses(peer.hostFacts).length > 0) await waitForProcesses(peer);
+    for (const peer of await Promise.all(probes)) {
+        if (peer === undefined) continue;
+        if (findFailingProcesses(peer.hostFacts).length > 0) await waitForProcesses(peer);
+        // If cloud-init has never ended on this machine either, it is no sign of a coming reboot.
+        if (machineFacts.runsCloudInit !== true) await requireSettledSuccessor(peer);
+    }
 }

@@ -54,6 +54,19 @@ describeScenes("a machine whose cloud-init outlasts timeouts.connect", __filenam
         },
     },
     {
+        title: "keeps the old controllers also if the new ones joined in an earlier run",
+        start: { ...START, cp: "c1" },
+        async play(scene) {
+            runCloudInit(scene, "c4");
+            await scene.up({ cp: "c1 c4" });
+            const errors = await scene.tryUp({ cp: "c4" });
+            assert.match(errors, /cloud-init is still running on c4 and may reboot it/);
+            assert.deepEqual(scene.erased, []);
+            await scene.up({ cp: "c4" }, advisedOverride(errors));
+            assert.deepEqual(scene.erased, ["c1"]);
+        },
+    },
+    {
         title: "joins with a warning if it replaces no node",
         start: START,
         async play(scene) {
