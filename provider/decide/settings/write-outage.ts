@@ -8,8 +8,12 @@ import { compareSettingValues } from "../../model/settings/changes";
 import type { FileChecksum, RestorePoint } from "../../model/settings/restore-point";
 import { settingsOf } from "../host/applied-inputs";
 
-/** The other controllers on which the run has not made the same change. */
-export function listUnchangedPeers({ peers, earlierChanges = [] }: RestorePoint): string[] {
+/** Settings and files that act only on their own controller, whereas those of etcd may act once all members have them. */
+const LOCAL_CHANGE = /^(spec\.(api|controllerManager|scheduler)\.|\/)/;
+
+/** The other controllers whose failures the change cannot explain: they lack it, or have passed their tests with it. */
+export function listUnaffectedPeers({ peers, changes, earlierChanges = [] }: RestorePoint): readonly string[] {
+    if (changes.every(({ name }) => LOCAL_CHANGE.test(name))) return peers;
     // A restore point lists every member but its own.
     return peers.filter((peer) => earlierChanges.every(({ point }) => point.peers.includes(peer)));
 }

@@ -75,7 +75,7 @@ function findOtherCause({ point: { tolerated } }: WriteWatch, failure: FailedWri
     const { kind, reason, mayBeOverload, alsoFailsOn } = failure;
     if (kind === tolerated || (mayBeOverload && tolerated?.endsWith("down"))) return unknown("as-before", reason);
     if (!mayBeOverload || alsoFailsOn === undefined) return undefined;
-    return unknown("pending", `writes fail through the unchanged controller ${alsoFailsOn} too: ${reason}`);
+    return unknown("pending", `writes fail through the controller ${alsoFailsOn} too: ${reason}`);
 }
 
 function extendStreak({ last: previous, streak: before }: WriteWatch, last: Observation): FailureStreak {

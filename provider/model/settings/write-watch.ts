@@ -10,7 +10,7 @@ export interface FailedWrite {
     readonly reason: string;
     /** An overloaded etcd can cause this failure too, unlike a denial or a full database. */
     readonly mayBeOverload: boolean;
-    /** A controller without the change, through which the same write fails too. */
+    /** A controller that the change has not affected, through which the same write fails too. */
     readonly alsoFailsOn?: string | undefined;
 }
 

@@ -46,14 +46,14 @@ interface TestOptions {
     /** Clears a NOSPACE alarm that rejects the write. */
     readonly disarms: boolean;
     /** The addresses of the controllers to compare with. */
-    readonly unchangedPeers: readonly string[];
+    readonly unaffectedPeers: readonly string[];
     /** Must be readable too. */
     readonly secrets: readonly SecretSample[];
 }
 
 /** Tries a write. If that fails, gathers the evidence that the state machine needs. */
 export async function testWrite(controller: Controller, options: TestOptions): Promise<Finding> {
-    const { disarms, unchangedPeers, secrets } = options;
+    const { disarms, unaffectedPeers, secrets } = options;
     const attempt = await tryWrite(controller, { disarms });
     // An admission policy that denies the test write must not hide unreadable Secrets.
     const isDenied = attempt.type === "failed" && attempt.kind === "api-rejects" && !attempt.mayBeOverload;
@@ -62,7 +62,7 @@ export async function testWrite(controller: Controller, options: TestOptions): P
     if (unreadable !== undefined) return unreadable;
     if (attempt.type === "starting") return inspectStart(controller, attempt);
     if (attempt.type === "accepted" || !attempt.mayBeOverload) return attempt;
-    return { ...attempt, alsoFailsOn: await findFailingPeer(controller, unchangedPeers) };
+    return { ...attempt, alsoFailsOn: await findFailingPeer(controller, unaffectedPeers) };
 }
 
 export async function canReadSecret(controller: Controller, secret: SecretSample): Promise<boolean> {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { listUnchangedPeers } from "../../decide/settings/write-outage";
+import { listUnaffectedPeers } from "../../decide/settings/write-outage";
 import { advance, expire } from "../../decide/settings/write-watch";
 import type { WriteFailureKind } from "../../model/settings/restore-point";
 import type { Outage, Verdict, WriteWatch } from "../../model/settings/write-watch";
@@ -29,7 +29,7 @@ async function observe(controller: Controller, watch: WriteWatch): Promise<Write
     const startedAt = performance.now();
     const finding = await testWrite(controller, {
         disarms: isRestored && !point.hadSpaceAlarm,
-        unchangedPeers: isRestored ? [] : listUnchangedPeers(point),
+        unaffectedPeers: isRestored ? [] : listUnaffectedPeers(point),
         secrets: point.secrets ?? [],
     });
     // A concurrent wait may have advanced the watch meanwhile.

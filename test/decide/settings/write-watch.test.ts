@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { listLoggedExits } from "../../../provider/decide/host/processes";
-import { authorOf, listUnchangedPeers } from "../../../provider/decide/settings/write-outage";
+import { authorOf, listUnaffectedPeers } from "../../../provider/decide/settings/write-outage";
 import { advance, expire, newWatch } from "../../../provider/decide/settings/write-watch";
 import type { FinishedChange, RestorePoint } from "../../../provider/model/settings/restore-point";
 import type { FailedWrite, Finding, NotStarted, WriteWatch } from "../../../provider/model/settings/write-watch";
@@ -147,8 +147,11 @@ describe("a restore point", () => {
         it(`attributes ${path} with the checksum ${String(sha256)} to "${expected}"`, () =>
             assert.equal(authorOf({ ...ONE, written }, { path, sha256 }, ["old"]), expected));
 
-    it("does not count a controller that the run has changed as unchanged", () => {
+    it("compares with a controller that the run has changed, unless the change may concern etcd", () => {
         const onC2 = { point: { ...ONE, peers: ["c1", "c3"] } } as unknown as FinishedChange;
-        assert.deepEqual(listUnchangedPeers({ ...ONE, ...THREE, earlierChanges: [onC2] }), ["c3"]);
+        const peersFor = (name: string) =>
+            listUnaffectedPeers({ ...ONE, ...THREE, earlierChanges: [onC2], changes: [{ name, isRepair: false }] });
+        assert.deepEqual(peersFor("spec.storage.etcd.extraArgs.heartbeat-interval"), ["c3"]);
+        assert.deepEqual(peersFor("spec.api.extraArgs.event-ttl"), ["c2", "c3"]);
     });
 });

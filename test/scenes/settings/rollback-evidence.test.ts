@@ -110,15 +110,15 @@ describeScenes("the evidence for a rollback", __filename, [
             assert.deepEqual(holdersOf(scene, "event-ttl"), ["c1"]);
         },
     },
-    {
-        title: "an edit passes although writes time out through all controllers for 50 s after the restart",
+    ...[1, 3].map((count) => ({
+        title: `an edit passes although writes time out through all controllers for 50 s after restart ${count}`,
         start: THREE,
-        async play(scene) {
-            scene.once(isRestart, () => failWrites(scene, 50));
+        async play(scene: Scene) {
+            scene.on(atNth(count, isRestart, () => failWrites(scene, 50)));
             await scene.up(HARMLESS);
             assert.deepEqual(restartedHosts(scene).toSorted(), ["c1", "c2", "c3"]);
         },
-    },
+    })),
     {
         title: "a manual edit after a killed run is kept and named, and the advice ends the outage",
         start: ONE,
