@@ -28,6 +28,8 @@ export interface Check<Subject, Context, Access extends RequiredAccess = Require
     readonly requiredAccess: Access;
     /** The inputs that the check depends on. A preview skips the check if any of them is unknown. */
     readonly requiredInputs?: readonly (keyof NodeInputs)[];
+    /** If this returns false, an unknown input does not get the check listed as "not checked". */
+    readonly isRelevant?: (subject: Subject) => boolean;
     /**
      * The check tests something outside this provider, such as a firewall rule or a file. Another resource of the
      * program may still create that prerequisite, so a check that fails in a preview may pass in `pulumi up`.
@@ -67,7 +69,7 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
     for (const check of checks) {
         const { name, requiredAccess, requiredInputs = [], dependsOnInfrastructure = false, steps } = check;
         if (requiredInputs.some((input) => unknownInputs.includes(input))) {
-            unchecked.push(name);
+            if (check.isRelevant?.(subject) !== false) unchecked.push(name);
             continue;
         }
         if (requiredAccess === "write" || check.awaitsRepair?.(context) === true) {

@@ -28,6 +28,7 @@ import { commandDeadline } from "../stages/timing";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { checkEncryptionKeys } from "../stages/encryption/check-keys";
+import { usesEncryption } from "../stages/encryption/server-keys";
 import { checkInheritedDropIns, listOverwrittenDropIns } from "../stages/files/inherited-drop-ins";
 import { checkRunningImages } from "../stages/upgrade/running-images";
 import { runBeforeAddAndRecheck } from "./before-add";
@@ -136,7 +137,13 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         steps: ({ kind }, { files }) =>
             kind === "controller" && (files?.captureFrom(planConfiguration) ?? planConfiguration),
     },
-    { name: "encryption keys", requiredAccess: "cluster", steps: () => checkJoinerKeys },
+    {
+        name: "encryption keys",
+        requiredAccess: "cluster",
+        requiredInputs: ["files", "k0sConfig"],
+        isRelevant: usesEncryption,
+        steps: () => checkJoinerKeys,
+    },
     {
         name: "manifests",
         requiredAccess: "cluster",

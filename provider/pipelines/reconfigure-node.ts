@@ -26,7 +26,7 @@ import { HEALTH_CHECK } from "../model/checks/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/membership/node-lookup";
 import { ENCRYPTION } from "../model/settings/table";
-import { adviseOnNewKeys, findReasonToKeepKeys } from "../stages/encryption/key-rollback";
+import { adviseOnNewKeys, findNewKeyUse } from "../stages/encryption/key-rollback";
 import { waitForProcesses } from "../stages/health/processes";
 import { judgeWrites, outageError, requireWrites } from "../stages/health/writes";
 import { protectLaterEdits } from "../stages/service/later-edits";
@@ -260,7 +260,9 @@ export async function restoreSettings(
     }
     // `verifyAfterRestart` has shortened the lock's Lease, which must outlast the second restart too.
     if (phase !== "starting" && operation.kind === "controller") await extendLockLease(operation);
-    const keepsKeyPath = (phase !== "starting" || hasServed) && !(await mustRestoreKeyPath(operation));
+    const keepsKeyPath =
+        plan.encryptedRollbackFiles !== undefined &&
+        (await mustKeepKeyPath(operation, phase !== "starting" || hasServed));
     const encryptedFiles = keepsKeyPath ? plan.encryptedRollbackFiles : undefined;
     // The restore point always keeps a new encryption, because a later run cannot tell whether it was used.
     const settings = plan.encryptedRollbackFiles === undefined ? point?.settings : encryptedFiles;
@@ -285,9 +287,11 @@ export async function restoreSettings(
     return `Its old settings were restored, and k0s runs with them.${exception ?? ""}`;
 }
 
-/** The controller cannot read Secrets with its new key file, and nothing needs that file's keys. */
-async function mustRestoreKeyPath(operation: HostOperation): Promise<boolean> {
+/** An API server that has served keeps its new key file, unless it cannot read Secrets with it. */
+async function mustKeepKeyPath(operation: HostOperation, hasServed: boolean): Promise<boolean> {
     const { verdict, point } = operation.progress.writeWatch ?? {};
-    if (verdict?.result !== "outage" || !verdict.isUnreadable || point?.keyChange === undefined) return false;
-    return (await findReasonToKeepKeys(operation, point.keyChange)) === undefined;
+    const isUnreadable = verdict?.result === "outage" && verdict.isUnreadable === true;
+    if (point?.keyChange === undefined || (hasServed && !isUnreadable)) return hasServed;
+    const { result } = await findNewKeyUse(operation, point.keyChange);
+    return result === "unknown" ? hasServed : result === "used";
 }

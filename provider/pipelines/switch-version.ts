@@ -17,8 +17,10 @@ import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
 import { reinstateOldBundles, waitForPendingImports, wasRetired } from "../stages/upgrade/image-bundles";
 import { verifyVersion } from "../stages/upgrade/progress";
+import { saveRestorePoint } from "../stages/service/restore-point";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { pipeline, step, type Steps } from "./pipeline";
+import { RESTART_ONLY_PLAN } from "./reconfigure-node";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
@@ -58,6 +60,8 @@ export const switchVersion = pipeline(
         operation.kind === "controller" && waitForPendingImports,
         prepareToStop,
         operation.kind === "controller" && extendLockLease,
+        // This start loads new encryption keys, and no other rollback could bring back the old ones.
+        () => operation.progress.keyChange && saveFilesAndWatchRestart(operation, changes),
         // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
         // for the other version.
         changes.files && [step(syncManifests, { isJoin: false }), writeManagedFiles, step(removeOldDropIns, changes)],
@@ -65,6 +69,11 @@ export const switchVersion = pipeline(
         step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
     ],
 );
+
+async function saveFilesAndWatchRestart(operation: HostOperation, changes: FileChanges): Promise<void> {
+    if (changes.files) await saveRestorePoint(operation, changes.previous);
+    await saveRestorePoint(operation, changes.previous, RESTART_ONLY_PLAN);
+}
 
 /**
  * Removes obsolete containerd drop-ins. Other obsolete files stay until the settings that refer to them have changed.

@@ -32,6 +32,7 @@ import {
 } from "../stages/checks/setting-effects";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { checkEncryptionKeys } from "../stages/encryption/check-keys";
+import { usesEncryption } from "../stages/encryption/server-keys";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireNoFixedEdit } from "../stages/files/edited-config";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
@@ -176,12 +177,14 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "encryption keys",
         requiredAccess: "cluster",
+        requiredInputs: ["files", "k0sConfig"],
+        isRelevant: usesEncryption,
         steps: (operation, context) => {
             const { changes, sequence, repair, reconfigure } = withComparedSettings(operation, context);
             const config = reconfigure.value?.config && parseK0sYaml(reconfigure.value.config.content);
             const startsK0s = causesDisruption(sequence, "restart") || repair.action === "start";
             return (
-                (changes.files || config !== undefined) &&
+                (changes.files || config !== undefined || startsK0s) &&
                 step(checkEncryptionKeys, { config, isJoin: false, writesFiles: changes.files, startsK0s })
             );
         },

@@ -1,6 +1,7 @@
 /** Reads which encryption keys the Kubernetes objects in etcd use. The objects themselves are not kept. */
 import type { Deadline } from "../../basics/deadline";
 import type { SecretSample } from "../../model/recovery/restore";
+import { type EncryptionKeys, listPatterns } from "../../model/settings/encryption";
 import type { KeyUse } from "../../model/settings/key-change";
 import type { HostView } from "../host";
 import { ENCRYPTION_PREFIX_BYTES, parseEncryptionKeyName, pickSecretSamples } from "../k0s/encryption";
@@ -14,16 +15,18 @@ export interface EtcdLocation {
     readonly etcdPrefix: string;
 }
 
-/** `patterns` are the `resources` of an EncryptionConfiguration. A wildcard makes this read every object. */
+/** Covers the resources of all `configurations`. A wildcard makes this read every object. */
 export async function countKeyUses(
     location: EtcdLocation,
-    patterns: readonly string[],
+    configurations: readonly EncryptionKeys[],
     deadline: Deadline,
 ): Promise<KeyUse[]> {
+    const patterns = listPatterns(...configurations);
+    const names = configurations.flatMap((keys) => [...keys.values()].flat()).map(({ name }) => name);
     const directories = patterns.some((pattern) => pattern.startsWith("*")) ? [""] : patterns.flatMap(directoriesOf);
     const uses = new Map<string, KeyUse>();
     for (const [path, value] of await readValues(location, [...new Set(directories)], Infinity, deadline)) {
-        const [resource, key] = [resourceOf(path), parseEncryptionKeyName(value)];
+        const [resource, key] = [resourceOf(path), parseEncryptionKeyName(value, names)];
         const id = `${resource} ${key}`;
         uses.set(id, { resource, key, count: (uses.get(id)?.count ?? 0) + 1 });
     }

@@ -26,11 +26,14 @@ export function parseEncryptionKeys(text: string): EncryptionKeys {
 
 /**
  * Identifies the key that encrypted a value in etcd, from its prefix `k8s:enc:<provider>:<version>:<key name>:`.
- * Returns `<provider>:<key name>`, or `IDENTITY_PROVIDER` if the value is not encrypted.
+ * Returns `<provider>:<key name>`, or `IDENTITY_PROVIDER` if the value is not encrypted. A name may contain
+ * colons, which the prefix does not escape: the longest of `knownNames` that fits wins, and any other name is cut.
  */
-export function parseEncryptionKeyName(value: Buffer): string {
-    const [, provider, name] = /^k8s:enc:([^:]+):[^:]+:([^:]+):/.exec(value.toString()) ?? [];
-    return provider === undefined ? IDENTITY_PROVIDER : `${provider}:${name}`;
+export function parseEncryptionKeyName(value: Buffer, knownNames: readonly string[] = []): string {
+    const [, provider, rest = ""] = /^k8s:enc:([^:]+):[^:]+:([^:]+:.*)/s.exec(value.toString()) ?? [];
+    if (provider === undefined) return IDENTITY_PROVIDER;
+    const matches = knownNames.filter((name) => `${provider}:${rest}`.startsWith(`${name}:`));
+    return matches.toSorted((a, b) => b.length - a.length)[0] ?? `${provider}:${rest.slice(0, rest.indexOf(":"))}`;
 }
 
 /**

@@ -93,7 +93,8 @@ export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
 function findUnreadableSecrets({ keys, backup }: RestoreSituation): SecretSample[] {
     const effectiveKeys = keys?.backup ?? keys?.inputs;
     if (effectiveKeys === undefined) return [];
+    // A sample has its key's name only up to the first colon.
     return backup.secrets.filter(
-        ({ key }) => !keysForResource(effectiveKeys, "secrets").some(({ name }) => name === key),
+        ({ key }) => !keysForResource(effectiveKeys, "secrets").some(({ name }) => `${name}:`.startsWith(`${key}:`)),
     );
 }

@@ -14,7 +14,7 @@ import { departingControllers } from "../removal/departing-nodes";
 import { ownershipMarkerOf } from "../identity/identity";
 import { findChangedNodeName } from "../identity/renamed-host";
 import { findNodeOfHost } from "../identity/scenario";
-import { FIXED_SETTING_RISK } from "./config";
+import { encryptionFileOf, FIXED_SETTING_RISK } from "./config";
 import {
     type Difference,
     type NodeFacts,
@@ -118,13 +118,13 @@ export function listLackingAtAdoption(facts: NodeFacts): string[] | undefined {
 
 /** `lacking` names the declared values that the node has never had. */
 export function lackingValuesWarning(
-    { host, cluster, nodeName, inputs }: NodeFacts,
+    { host, cluster, nodeName, inputs, actualValues }: NodeFacts,
     lacking: readonly string[] = [],
 ): string | undefined {
     const taints = listUnappliedTaints(findNodeOfHost(host, cluster, nodeName), inputs.taints);
     const names = [...lacking, ...taints.map((id) => `taint ${id}`)];
     if (names.length === 0) return undefined;
-    const advice = new Set(names.map(applyAdviceFor));
+    const advice = new Set(names.map((name) => applyAdviceFor(name, encryptionFileOf(actualValues?.config))));
     return (
         `the node was adopted as it was, and keeps its own values instead of the program's: ${shortList(names, 20)}. ` +
         [...advice].join(" ")
@@ -132,7 +132,9 @@ export function lackingValuesWarning(
 }
 
 /** No update overwrites a file that pulumi-mke did not create, or changes a fixed setting. */
-function applyAdviceFor(name: string): string {
+function applyAdviceFor(name: string, keyFile: string): string {
+    if (name === keyFile)
+        return `Do not overwrite ${name}, which has the keys of the stored Secrets: put the host's content into the program first.`;
     if (name.startsWith("/"))
         return "To apply a file, write the program's content to that path on the host. To keep it, put the host's content into the program.";
     return findSettingRow(name)?.effect === "fixed"

@@ -1,5 +1,7 @@
 /** Decides whether a controller's new encryption keys keep every stored value readable (safety.md 39). */
+import { isDeepStrictEqual } from "node:util";
 import { formatCount, shortList } from "../../basics/text";
+import { acceptDegradedCommand } from "../../model/checks/health";
 import {
     type EncryptionKey,
     type EncryptionKeys,
@@ -40,7 +42,7 @@ export function listDroppedKeys(
     const stored = uses
         .filter((use) => becomesUnreadable(use, next, servers))
         .map(({ resource, key, count }) => ({ resource, key, why: `${formatCount(count, "stored value")}` }));
-    const written = listKnownPatterns(next, servers).flatMap((resource) =>
+    const written = listPatterns(...listKnownKeys(next, servers)).flatMap((resource) =>
         servers.flatMap((server) =>
             listWriteKeys(server, resource)
                 .filter((key) => !hasKey(next, resource, key))
@@ -56,8 +58,13 @@ export function listDroppedKeys(
     return [...reasons].map(([subject, whys]) => `${subject}, but is used by ${[...whys].join(", ")}`);
 }
 
-export function listKnownPatterns(next: EncryptionKeys, servers: readonly ServerKeys[]): string[] {
-    return listPatterns(next, ...servers.flatMap(({ onDisk, loaded = [] }) => [onDisk, ...loaded]));
+export function listKnownKeys(next: EncryptionKeys, servers: readonly ServerKeys[]): EncryptionKeys[] {
+    return [next, ...servers.flatMap(({ onDisk, loaded = [] }) => [onDisk, ...loaded])];
+}
+
+/** Whether the server is known to run with exactly these keys. */
+export function hasLoaded({ loaded }: ServerKeys, keys: EncryptionKeys): boolean {
+    return loaded !== undefined && loaded.every((candidate) => isDeepStrictEqual([...candidate], [...keys]));
 }
 
 /** A value names its key, but not the secret. So `next` needs each secret of that name that a server may have loaded. */
@@ -78,21 +85,27 @@ function describeWriter({ name, loaded }: ServerKeys): string {
     return loaded === undefined ? `${name}, unless it has loaded other keys (unknown)` : `${name} for its writes`;
 }
 
-export function adviseOnDroppedKeys(dropped: readonly string[]): string {
+/** `uninspected` names the controllers whose hosts could not be reached. */
+export function adviseOnDroppedKeys(dropped: readonly string[], uninspected: readonly string[]): string {
+    const waiver =
+        uninspected.length === 0
+            ? ""
+            : ` ${shortList(uninspected)} could not be inspected; if it no longer writes with such a key, run ${acceptDegradedCommand(uninspected)}.`;
     const keep = dropped.some((line) => line.includes(`: ${IDENTITY_PROVIDER} `))
         ? "Keep these keys in the file, and `identity: {}` as the last provider; give a new secret a new name."
         : "Keep these keys in the file; give a new secret a new name.";
-    return `${keep} A key can go once all controllers have restarted with another first key, and all objects have been rewritten.`;
+    return `${keep} A key can go once all controllers have restarted with another first key, and all objects have been rewritten.${waiver}`;
 }
 
 /** A warning for each first key of `next` that one of the `others` cannot read with yet. */
 export function warnOfUnknownFirstKeys(next: EncryptionKeys, others: readonly ServerKeys[]): string[] {
-    return listKnownPatterns(next, others).flatMap((resource) => {
+    return listPatterns(...listKnownKeys(next, others)).flatMap((resource) => {
         const [first] = keysForResource(next, resource);
         if (first === undefined) return [];
         const names = others
             .filter(({ loaded, onDisk }) => (loaded ?? [onDisk]).some((keys) => !hasKey(keys, resource, first)))
-            .map(({ name }) => name);
+            .map(({ name }) => name)
+            .sort();
         if (names.length === 0) return [];
         return `${first.name} is the first key for ${resource}, but is not loaded on ${shortList(names)}: until they restart, they cannot read what this controller writes. To avoid that, add the key in second place first`;
     });

@@ -4,6 +4,8 @@ export interface EncryptionKey {
     readonly name: string;
     /** The key material. Must never appear in a message. */
     readonly secret?: string;
+    /** Tells apart files that have the same keys, but another KMS endpoint, for example. No part of the key's identity. */
+    readonly fileHash?: string;
 }
 
 /**

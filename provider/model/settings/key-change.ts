@@ -2,6 +2,9 @@
 import { isObject } from "../raw-object";
 import type { EncryptionKey, EncryptionKeys } from "./encryption";
 
+/** Readable only by root. The key file that the API server has loaded, as a `SavedFile`, once it has been replaced. */
+export const LOADED_KEY_FILE_PATH = "/etc/pulumi-mke/loaded-keys.json";
+
 /** `EncryptionKeys` as JSON. */
 export type KeyEntries = readonly (readonly [pattern: string, keys: readonly EncryptionKey[]])[];
 
@@ -36,7 +39,10 @@ export interface KeyUse {
 export interface KeyChange {
     /** The new file. */
     readonly path: string;
+    /** The keys that the API server has loaded, as far as that is known. */
     readonly before: KeyEntries;
+    /** An earlier update has replaced the file with those keys. */
+    readonly isReplaced: boolean;
     readonly after: KeyEntries;
     readonly etcdPrefix: string;
     /** Another controller writes, or may write, with a key that only the new file has. */

@@ -5,23 +5,36 @@ import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { encryptionFileOf } from "../../decide/declared/config";
+import { recordedControllers } from "../../decide/identity/recorded-nodes";
+import { selectDepartingNodes } from "../../decide/removal/departing-nodes";
 import {
     adviseOnDroppedKeys,
+    hasLoaded,
     listDroppedKeys,
-    listKnownPatterns,
+    listKnownKeys,
     warnOfUnknownFirstKeys,
     writesWithNewKey,
 } from "../../decide/settings/key-change";
-import type { Member } from "../../model/cluster";
+import { haveCommonAddress } from "../../model/addresses";
+import { type Member, memberIdToHex } from "../../model/cluster";
 import type { EncryptionKeys } from "../../model/settings/encryption";
 import type { ServerKeys } from "../../model/settings/key-change";
 import type { HostOperation } from "../operation";
 import { hostRefusal } from "../refusal";
 import { findNodeMember } from "../service/reconfigure-service";
 import { nothingToDo, onlyIf, type Outcome, stage } from "../stage";
-import { etcdPrefixOf, fingerprintKeys, type KeyFile, readKeyFile, readServerKeys, reloadsKeys } from "./server-keys";
+import {
+    etcdPrefixOf,
+    fingerprintKeys,
+    type KeyFile,
+    readKeyFile,
+    readServerKeys,
+    reloadsKeys,
+    usesEncryption,
+} from "./server-keys";
 
 const STAGE = "checking encryption keys";
+const UNCHANGED = "the keys are unchanged";
 
 export interface PlannedKeys {
     /** The new k0s.yaml of an update. Without it, the path comes from `k0sConfig` in a join, and else stays. */
@@ -31,26 +44,37 @@ export interface PlannedKeys {
     readonly startsK0s: boolean;
 }
 
-/** Does nothing unless the file or its path changes. A new controller is compared with the helper controller. */
+/** Refuses only if the file or its path changes, or if a restart loads a file that has changed earlier. */
 export const checkEncryptionKeys = onlyIf(
-    ({ kind, inputs, cluster }: HostOperation, planned: PlannedKeys) =>
-        kind === "controller" &&
-        [planned.config, inputs.k0sConfig, cluster.config].some((config) => encryptionFileOf(config) !== ""),
+    (operation: HostOperation, planned: PlannedKeys) => usesEncryption(operation, planned.config),
     stage(
         STAGE,
         ({ timeouts }) => timeouts.api,
         async (operation: HostOperation, planned: PlannedKeys, deadline: Deadline): Promise<Outcome> => {
-            const { target, cluster } = operation;
-            const host = findNodeMember(operation) === undefined ? cluster.helperController : target;
+            const { target, cluster, nodeName, log } = operation;
+            const isMember = findNodeMember(operation) !== undefined;
+            // A new controller is compared with the helper controller.
+            const host = isMember ? target : cluster.helperController;
             const { config } = await readStartupConfig(host, deadline);
             const current = await readKeyFile(host, config, deadline);
             const next = await readNextKeyFile(operation, planned, current, deadline);
+            const isEdited = next.path !== current.path || next.text !== current.text;
             // Another check reports a missing file.
-            if (next.text === undefined || (next.path === current.path && next.text === current.text))
-                return nothingToDo("the keys are unchanged");
-            await checkChange(operation, { current, next, etcdPrefix: etcdPrefixOf(config) }, deadline);
-            if (!planned.startsK0s && !reloadsKeys(config))
-                operation.log.warn(
+            if (next.text === undefined || (!isEdited && !planned.startsK0s)) return nothingToDo(UNCHANGED);
+            const after = fingerprintKeys(next.text);
+            const own = isMember
+                ? await readServerKeys(operation, { name: nodeName, assumed: after }, deadline)
+                : undefined;
+            if (!isEdited && own !== undefined && hasLoaded(own, after)) return nothingToDo(UNCHANGED);
+            const before = current.text === undefined ? after : fingerprintKeys(current.text);
+            const others = await readOtherServers(operation, before, deadline);
+            const change = { path: next.path, before, after, own, others, etcdPrefix: etcdPrefixOf(config) };
+            if (isEdited || isMember) await refuseDroppedKeys(operation, change, deadline);
+            for (const warning of warnOfUnknownFirstKeys(after, others)) log.warn(warning);
+            if (own === undefined) return undefined;
+            if (isEdited || own.loaded !== undefined) noteKeyChange(operation, change, own);
+            if (!planned.startsK0s && !reloadsKeys(config) && !hasLoaded(own, after))
+                log.warn(
                     `the API server loads ${next.path} only when it starts: change \`restartTriggers\` to restart k0s`,
                 );
             return undefined;
@@ -78,46 +102,77 @@ async function readNextKeyFile(
     };
 }
 
-async function checkChange(
-    operation: HostOperation,
-    { current, next, etcdPrefix }: { readonly current: KeyFile; readonly next: KeyFile; readonly etcdPrefix: string },
-    deadline: Deadline,
-): Promise<void> {
-    const { cluster, clusterFacts, progress, nodeName, log } = operation;
-    const [before, after] = [fingerprintKeys(current.text), fingerprintKeys(next.text)];
-    const member = findNodeMember(operation);
-    const own = member && (await readServerKeys(operation, nodeName, deadline));
-    const otherMembers = clusterFacts.members.filter((other) => other !== member);
-    const others = await Promise.all(otherMembers.map((other) => readMemberKeys(operation, other, before, deadline)));
-    const servers = own === undefined ? others : [own, ...others];
-    const etcd = { host: cluster.helperController, dataDir: cluster.helperControllerFacts.dataDir, etcdPrefix };
-    const uses = await countKeyUses(etcd, listKnownPatterns(after, servers), deadline);
-    const dropped = listDroppedKeys(after, servers, uses);
-    if (dropped.length > 0)
-        throw hostRefusal(operation, {
-            stage: STAGE,
-            what: `${next.path || "a k0s.yaml without encryption"} would make stored objects unreadable`,
-            output: dropped.join("\n"),
-            advice: adviseOnDroppedKeys(dropped),
-            topic: "k0s-settings",
-        });
-    for (const warning of warnOfUnknownFirstKeys(after, others)) log.warn(warning);
-    if (own === undefined) return;
-    const isUsedElsewhere = writesWithNewKey(before, after, others);
-    progress.keyChange = { path: next.path, before: [...before], after: [...after], etcdPrefix, isUsedElsewhere };
-    // The marker is written before the file, which then no longer shows what the server has loaded.
-    if (own.startedAt !== undefined && own.loaded !== undefined)
-        progress.marker.loadedKeys = { startedAt: own.startedAt, candidates: own.loaded.map((keys) => [...keys]) };
+interface InspectedChange {
+    readonly path: string;
+    /** The keys in the file that the change replaces. */
+    readonly before: EncryptionKeys;
+    readonly after: EncryptionKeys;
+    readonly own: ServerKeys | undefined;
+    readonly others: readonly OtherServer[];
+    readonly etcdPrefix: string;
 }
 
-async function readMemberKeys(
-    { peers }: HostOperation,
-    member: Member,
+interface OtherServer extends ServerKeys {
+    readonly isUninspected?: true;
+}
+
+async function refuseDroppedKeys(operation: HostOperation, change: InspectedChange, deadline: Deadline): Promise<void> {
+    const { path, after, own, others, etcdPrefix } = change;
+    const { helperController: host, helperControllerFacts: helper } = operation.cluster;
+    const servers = own === undefined ? others : [own, ...others];
+    const etcd = { host, dataDir: helper.dataDir, etcdPrefix };
+    const dropped = listDroppedKeys(after, servers, await countKeyUses(etcd, listKnownKeys(after, servers), deadline));
+    if (dropped.length === 0) return;
+    const uninspected = others.filter(({ isUninspected }) => isUninspected).map(({ name }) => name);
+    const subject = after.size === 0 ? `${path}, which is not a valid EncryptionConfiguration,` : path;
+    throw hostRefusal(operation, {
+        stage: STAGE,
+        what: `${path === "" ? "a k0s.yaml without encryption" : subject} would make stored objects unreadable`,
+        output: dropped.join("\n"),
+        advice: adviseOnDroppedKeys(dropped, uninspected),
+        topic: "k0s-settings",
+    });
+}
+
+function noteKeyChange(
+    { progress }: HostOperation,
+    { path, before: onDisk, after, others, etcdPrefix }: InspectedChange,
+    own: ServerKeys & { readonly startedAt?: number },
+): void {
+    const { loaded, startedAt } = own;
+    const before = loaded?.[0] ?? onDisk;
+    progress.keyChange = {
+        path,
+        before: [...before],
+        isReplaced: loaded !== undefined && !hasLoaded(own, onDisk),
+        after: [...after],
+        etcdPrefix,
+        isUsedElsewhere: writesWithNewKey(before, after, others),
+    };
+    // The marker is written before the file, which then no longer shows what the server has loaded.
+    if (startedAt !== undefined && loaded !== undefined)
+        progress.marker.loadedKeys = { startedAt, candidates: loaded.map((keys) => [...keys]) };
+}
+
+/** A controller that cannot be inspected may write with any of the `assumed` keys, unless it is dead and due to leave. */
+async function readOtherServers(
+    operation: HostOperation,
     assumed: EncryptionKeys,
     deadline: Deadline,
-): Promise<ServerKeys> {
-    const name = member.name || member.peerHosts.join(", ");
-    const host = await peers.openMember(member);
-    const keys = host && (await bestEffort(readServerKeys(host, name, deadline)));
-    return keys ?? { name, onDisk: assumed, loaded: undefined };
+): Promise<OtherServer[]> {
+    const { clusterFacts, inputs, peers, departures, acceptedDegradedNodes } = operation;
+    const controllers = recordedControllers(clusterFacts, []);
+    const departing = selectDepartingNodes("controller", controllers, inputs.owner, departures());
+    const read = async (member: Member): Promise<OtherServer[]> => {
+        const name = member.name || member.peerHosts.join(",");
+        const host = await peers.openMember(member);
+        const keys = host && (await bestEffort(readServerKeys(host, { name, assumed }, deadline)));
+        if (keys !== undefined) return [keys];
+        const isLeaving =
+            member.health !== "healthy" && departing.some(({ memberId }) => memberId === memberIdToHex(member.id));
+        if (isLeaving || haveCommonAddress(acceptedDegradedNodes, [name, ...member.peerHosts])) return [];
+        return [{ name, onDisk: assumed, loaded: undefined, isUninspected: true }];
+    };
+    const own = findNodeMember(operation);
+    return (await Promise.all(clusterFacts.members.filter((member) => member !== own).map(read))).flat();
 }

@@ -1,26 +1,26 @@
 /** What a controller's restore point and its rollback must know about encryption keys (safety.md 39). */
+import { isDeepStrictEqual } from "node:util";
 import { countKeyUses, sampleSecrets } from "../../adapters/etcd/stored-values";
 import { readRunningConfig } from "../../adapters/kube/local-api-server";
 import { bestEffort, checkOrWarn } from "../../basics/best-effort";
 import { shortList } from "../../basics/text";
-import { encryptionFileOf } from "../../decide/declared/config";
 import { listUsedNewKeys } from "../../decide/settings/key-change";
+import { parseJsonObject, stringify } from "../../model/raw-object";
 import type { SecretSample } from "../../model/recovery/restore";
-import { listPatterns } from "../../model/settings/encryption";
-import type { KeyChange } from "../../model/settings/key-change";
+import { type KeyChange, LOADED_KEY_FILE_PATH } from "../../model/settings/key-change";
+import type { SavedFile } from "../../model/settings/restore-point";
 import { canReadSecret } from "../health/test-write";
 import type { HostContext, HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
-import { etcdPrefixOf } from "./server-keys";
+import { etcdPrefixOf, fingerprintKeys, usesEncryption } from "./server-keys";
 
 /** Bounds the cost of a restart in a cluster with many large Secrets. */
 const SAMPLED_SECRETS = 200;
 
 /** Secrets that the controller reads now, and must still read after its restart. Undefined without encryption. */
 export async function findReadableSecrets(operation: HostOperation): Promise<SecretSample[] | undefined> {
-    const { target, inputs, cluster, hostFacts, progress, log } = operation;
-    const isEncrypted = [inputs.k0sConfig, cluster.config].some((config) => encryptionFileOf(config) !== "");
-    if ((!isEncrypted && progress.keyChange === undefined) || hostFacts.status.state !== "responding") return undefined;
+    const { target, inputs, hostFacts, log } = operation;
+    if (!usesEncryption(operation) || hostFacts.status.state !== "responding") return undefined;
     const deadline = commandDeadline();
     const etcdPrefix = etcdPrefixOf(await readRunningConfig(target, deadline));
     const sampling = sampleSecrets({ host: target, dataDir: inputs.dataDir, etcdPrefix }, SAMPLED_SECRETS, deadline);
@@ -30,12 +30,39 @@ export async function findReadableSecrets(operation: HostOperation): Promise<Sec
     return readable;
 }
 
-/** Why the old keys must not return. Undefined if no stored value and no other controller needs a new key. */
-export async function findReasonToKeepKeys(host: HostContext, change: KeyChange): Promise<string | undefined> {
-    if (change.isUsedElsewhere) return "another controller writes with a new key";
+/**
+ * Returns the key file that the API server has loaded, if an earlier update has replaced it without a restart. Otherwise
+ * keeps the copy in `files` for such a later restart.
+ */
+export async function findLoadedKeyFile(
+    { target, progress: { keyChange, writeWatch } }: HostContext,
+    files: readonly SavedFile[],
+): Promise<SavedFile[]> {
+    // With a watch, this operation has been here before.
+    if (keyChange === undefined || writeWatch !== undefined) return [];
+    const deadline = commandDeadline();
+    if (keyChange.isReplaced) {
+        const saved = parseJsonObject((await target.readFile(LOADED_KEY_FILE_PATH, deadline))?.toString());
+        const keys = fingerprintKeys(Buffer.from(stringify(saved["base64"] ?? ""), "base64").toString());
+        const isLoaded = saved["path"] === keyChange.path && isDeepStrictEqual([...keys], keyChange.before);
+        return isLoaded ? [saved as unknown as SavedFile] : [];
+    }
+    const file = files.find(({ path }) => path === keyChange.path);
+    if (file !== undefined) await target.writeFile(LOADED_KEY_FILE_PATH, JSON.stringify(file), 0o600, deadline);
+    return [];
+}
+
+/** `reason` says why the old keys must not return. */
+export type NewKeyUse =
+    { readonly result: "unused" } | { readonly result: "used" | "unknown"; readonly reason: string };
+
+export async function findNewKeyUse(host: HostContext, change: KeyChange): Promise<NewKeyUse> {
+    if (change.isUsedElsewhere) return { result: "used", reason: "another controller writes with a new key" };
     const used = await readUsedNewKeys(host, change);
-    if (used === undefined) return "etcd could not show whether a new key is in use";
-    return used.length === 0 ? undefined : `values were written with ${shortList(used)}`;
+    if (used === undefined) return { result: "unknown", reason: "etcd could not show whether a new key is in use" };
+    return used.length === 0
+        ? { result: "unused" }
+        : { result: "used", reason: `values were written with ${shortList(used)}` };
 }
 
 /** For the error after a rollback. It reads etcd again, because the API server could write until its restart. */
@@ -46,7 +73,7 @@ export async function adviseOnNewKeys(host: HostContext, change: KeyChange | und
 
 async function readUsedNewKeys({ target, inputs }: HostContext, change: KeyChange): Promise<string[] | undefined> {
     const etcd = { host: target, dataDir: inputs.dataDir, etcdPrefix: change.etcdPrefix };
-    const patterns = listPatterns(new Map(change.before), new Map(change.after));
-    const uses = await bestEffort(countKeyUses(etcd, patterns, commandDeadline()));
+    const configurations = [new Map(change.before), new Map(change.after)];
+    const uses = await bestEffort(countKeyUses(etcd, configurations, commandDeadline()));
     return uses && listUsedNewKeys(change, uses);
 }

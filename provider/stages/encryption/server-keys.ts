@@ -11,10 +11,17 @@ import { objectAt, stringify } from "../../model/raw-object";
 import type { EncryptionKeys } from "../../model/settings/encryption";
 import type { ServerKeys } from "../../model/settings/key-change";
 import { effectiveArg } from "../../model/settings/raw-args";
-import type { HostContext } from "../operation";
+import type { HostContext, HostOperation } from "../operation";
 
 /** k0s writes this file each time that it starts the API server. */
 const PID_FILE = "/run/k0s/kube-apiserver.pid";
+
+/** Needs no I/O. `config` is a new k0s.yaml. */
+export function usesEncryption({ kind, inputs, cluster }: HostOperation, config?: unknown): boolean {
+    return (
+        kind === "controller" && [config, inputs.k0sConfig, cluster.config].some((one) => encryptionFileOf(one) !== "")
+    );
+}
 
 export interface KeyFile {
     /** "" without encryption. */
@@ -28,11 +35,16 @@ export async function readKeyFile(host: HostView, config: unknown, deadline: Dea
 }
 
 /** Hashes the key material, so that the result can be stored in the marker. */
-export function fingerprintKeys(text = ""): EncryptionKeys {
+export function fingerprintKeys(text: string): EncryptionKeys {
+    const fileHash = sha256Hex(text);
     return new Map(
         [...parseEncryptionKeys(text)].map(([pattern, keys]) => [
             pattern,
-            keys.map(({ name, secret }) => (secret === undefined ? { name } : { name, secret: sha256Hex(secret) })),
+            keys.map(({ name, secret }) => ({
+                name,
+                fileHash,
+                ...(secret !== undefined && { secret: sha256Hex(secret) }),
+            })),
         ]),
     );
 }
@@ -45,16 +57,16 @@ function apiArgOf(config: unknown, name: string): string {
     return stringify(effectiveArg(objectAt(config, "spec", "api"), name) ?? "");
 }
 
-/** `startedAt` is set if the API server runs with a key file. */
+/** `startedAt` is set if the API server runs with a key file. `assumed` stands in for a file that is missing. */
 export async function readServerKeys(
     { target, hostFacts }: HostContext,
-    name: string,
+    { name, assumed }: { readonly name: string; readonly assumed: EncryptionKeys },
     deadline: Deadline,
 ): Promise<ServerKeys & { readonly startedAt?: number }> {
     const running = hostFacts.status.state === "responding" ? await readRunningConfig(target, deadline) : undefined;
     const config = running ?? (await readStartupConfig(target, deadline)).config;
     const { path, text } = await readKeyFile(target, config, deadline);
-    const onDisk = fingerprintKeys(text);
+    const onDisk = text === undefined ? assumed : fingerprintKeys(text);
     if (hostFacts.status.state !== "responding") return { name, onDisk, loaded: [] };
     if (path === "") return { name, onDisk, loaded: [onDisk] };
     const [modifiedAt, startedAt] = (await target.assets.statFiles([path, PID_FILE], deadline)).map(

@@ -17,6 +17,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
 import { sha256OfFile } from "../../adapters/local/file-checksum";
 import { withSharedFile } from "../../adapters/local/shared-file";
+import { encryptionFileOf } from "../../decide/declared/config";
 import type { Deadline } from "../../basics/deadline";
 import { LocalFileError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
@@ -304,13 +305,16 @@ export async function sha256OfInput(path: string, file: HostFile): Promise<strin
 function refuseUnmanagedFiles(operation: InstallContext, stageName: string, paths: readonly string[]): void {
     if (paths.length === 0) return;
     const hasManifest = paths.some((path) => manifestNameOf(path, operation.inputs.dataDir) !== undefined);
+    const hasKeys = paths.includes(encryptionFileOf(operation.cluster.config)) && operation.kind === "controller";
     throw hostRefusal(operation, {
         stage: stageName,
         what: `\`files\` would overwrite files that pulumi-mke did not create: ${paths.join(", ")}`,
         advice: [
             "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
-            // k0s would delete the objects of a removed manifest.
-            hasManifest ? undefined : "Or remove each file from the host, or use another path in `files`.",
+            // k0s would delete the objects of a removed manifest, and a key file may be the only copy.
+            hasManifest || (hasKeys && operation.hostFacts.data.etcdDatabase)
+                ? undefined
+                : "Or remove each file from the host, or use another path in `files`.",
         ],
     });
 }

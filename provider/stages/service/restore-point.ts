@@ -18,6 +18,7 @@ import { isImageBundle } from "../../model/machine/image-bundles";
 import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { withField } from "../../model/settings/config-fields";
 import { ETCD_QUOTA, etcdQuotaOf, lowersQuotaTooFar } from "../../model/settings/etcd-quota";
+import { LOADED_KEY_FILE_PATH } from "../../model/settings/key-change";
 import {
     type FileChecksum,
     type FinishedChange,
@@ -26,7 +27,7 @@ import {
     type SavedFile,
 } from "../../model/settings/restore-point";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
-import { findReadableSecrets, findReasonToKeepKeys } from "../encryption/key-rollback";
+import { findLoadedKeyFile, findNewKeyUse, findReadableSecrets } from "../encryption/key-rollback";
 import { sha256OfInput } from "../files/managed-files";
 import { findExistingFailure } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
@@ -56,20 +57,24 @@ export async function saveRestorePoint(
 ): Promise<void> {
     const { kind, inputs, clusterFacts, progress, target } = operation;
     if (kind === "worker" || isHealthWaived(operation)) return;
-    const files = plan === undefined ? await readChangingFiles(operation, commandDeadline()) : [];
+    const changing = plan === undefined ? await readChangingFiles(operation, commandDeadline()) : [];
+    const loadedKeyFile = await findLoadedKeyFile(operation, changing);
+    const files = lastOfEach("path", [...changing, ...loadedKeyFile]);
     if (plan === undefined && files.length === 0) return;
     const tolerated = progress.writeWatch ? progress.writeWatch.point.tolerated : await findExistingFailure(operation);
     // After an interrupted run, the host's files are not the ones that worked.
     const earlier = await readRestorePoint(operation);
     const names = [...(plan?.changes ?? []).map(({ name }) => name), ...files.map(({ path }) => path)];
     const changes = withOrigins(plan?.environment ? [...names, "environment"] : names, previous, inputs);
+    // An earlier edit of the program has replaced that file.
+    const earlierEdits = loadedKeyFile.map(({ path }) => ({ name: path, isRepair: false }));
     const settings = plan && [...(earlier?.settings ?? []), ...(plan.encryptedRollbackFiles ?? plan.rollbackFiles)];
     const { applied, flags, environment } = currentMarker(operation);
     const secrets = earlier?.secrets ?? (plan && (await findReadableSecrets(operation)));
     const { keyChange = earlier?.keyChange } = progress;
     const point: RestorePoint = {
         host: inputs.host,
-        changes: lastOfEach("name", [...changes, ...(earlier?.changes ?? [])]),
+        changes: lastOfEach("name", [...changes, ...earlierEdits, ...(earlier?.changes ?? [])]),
         inputsHash: hashOfChangedInputs(inputs),
         ...omitUndefined({ tolerated, settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
         files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
@@ -197,9 +202,9 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
 async function selectRestorableFiles(host: HostContext, point: RestorePoint): Promise<readonly SavedFile[]> {
     const { files, keyChange } = point;
     if (keyChange === undefined || files.every(({ path }) => path !== keyChange.path)) return files;
-    const reason = await findReasonToKeepKeys(host, keyChange);
-    if (reason === undefined) return files;
-    host.log.warn(`the new ${keyChange.path} is not rolled back, because ${reason}`);
+    const use = await findNewKeyUse(host, keyChange);
+    if (use.result === "unused") return files;
+    host.log.warn(`the new ${keyChange.path} is not rolled back, because ${use.reason}`);
     return files.filter(({ path }) => path !== keyChange.path);
 }
 
@@ -227,9 +232,14 @@ export async function recordRollback(host: InstallContext): Promise<void> {
 }
 
 export async function discardRestorePoint(host: InstallContext): Promise<void> {
+    const { keyChange, settings } = host.progress.writeWatch?.point ?? {};
     host.progress.writeWatch = undefined;
     if (currentMarker(host).hasRestorePoint !== true) return;
-    await host.target.removeFiles([RESTORE_POINT_PATH], commandDeadline());
+    const hasLoadedKeys = keyChange !== undefined && settings !== undefined;
+    await host.target.removeFiles(
+        [RESTORE_POINT_PATH, ...(hasLoadedKeys ? [LOADED_KEY_FILE_PATH] : [])],
+        commandDeadline(),
+    );
     await updateMarker(host, { hasRestorePoint: undefined }, commandDeadline());
 }
 

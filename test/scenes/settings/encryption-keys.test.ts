@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
-import { type Matcher, serviceActionOf } from "../../world/engine/events";
+import { atNth, type Matcher, serviceActionOf } from "../../world/engine/events";
 import { markerText } from "../../world/engine/queries";
 import type { Scene } from "../../world/engine/scene";
 import { controllersOf, holdersOf, withSpec } from "../../world/engine/settings";
+import { upgradeTo } from "../../world/support/upgrade";
 import { RESOURCES } from "../../world/sim";
 import { BROKEN_KMS_SOCKET } from "../../world/sim/k0s/encryption";
 
@@ -202,13 +203,88 @@ describeScenes("a change of the encryption keys", __filename, [
         },
     },
     {
-        title: "a restart that loads a manual edit of the keys is reported with its cause",
+        title: "a restart that would load a manual edit without the key is refused",
         start: THREE,
         async play(scene) {
             await encryptWith(scene, [KEY1]);
             for (const { host } of controllersOf(scene)) host.files.write(FILE, fileWith([KEY2]), 0o600);
-            const errors = await scene.tryUp(withKeys([KEY1], { trigger: "again" }));
-            assert.match(errors, /no longer reads Secrets: .*no matching prefix found/);
+            await assertRefused(scene, withKeys([KEY1], { trigger: "again" }), /key1 is dropped/);
+        },
+    },
+    {
+        title: "a key whose name has colons is not retired while values use it",
+        start: ONE,
+        async play(scene) {
+            const [older, newer] = [aes("key-10:00:00"), aes("key-10:30:00")];
+            await encryptWith(scene, [older]);
+            await scene.up(withKeys([newer, older]));
+            await assertRefused(scene, withKeys([newer]), /key-10:00:00 is dropped, but is used by \d+ stored/);
+            rewriteSecrets(scene);
+            await scene.up(withKeys([newer]));
+        },
+    },
+    {
+        title: "a deleted key file is written again",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            scene.sim.getHost("c2").files.remove(FILE);
+            await scene.refresh();
+            await scene.up(withKeys([KEY1]));
+            assert.deepEqual(new Set(filesOf(scene)), new Set([fileWith([KEY1])]));
+        },
+    },
+    {
+        title: "a later restart gets the keys back that the API server had loaded",
+        start: ONE,
+        async play(scene) {
+            await encryptWith(scene, [KMS]);
+            await scene.up(withKeys([OTHER_KMS], { trigger: [KMS] }));
+            const errors = await scene.tryUp(withKeys([OTHER_KMS]));
+            assert.match(
+                errors,
+                /no longer reads Secrets[^]*k0s runs with them. The program changed \S+encryption.yaml/,
+            );
+            assertReadable(scene);
+            await scene.up(withKeys([KMS], { trigger: "again" }));
+        },
+    },
+    {
+        title: "an upgrade's restart gets the old keys back too",
+        start: ONE,
+        async play(scene) {
+            await encryptWith(scene, [KMS]);
+            const all = upgradeTo(scene.sim, "v1.36.4+k0s.0");
+            assert.match(
+                await scene.tryUp({ ...withKeys([OTHER_KMS]), all }),
+                /no longer reads Secrets[^]*runs with them/,
+            );
+            assertReadable(scene);
+            await scene.up({ ...withKeys([KMS]), all });
+        },
+    },
+    {
+        title: "a rollback keeps new encryption with which another controller writes",
+        start: THREE,
+        async play(scene) {
+            const delayApis = (seconds: number) => () =>
+                scene.sim.hosts.forEach((host) => (host.apiStartDelay = seconds));
+            scene.on(atNth(2, isRestart, () => [writeSecret(scene, "db"), delayApis(500)()]));
+            scene.on(atNth(3, isRestart, delayApis(0)));
+            assert.match(await scene.tryUp(withKeys([KEY1, PLAIN])), /k0s runs with them. The new \S+ stays/);
+            assert.equal(holdersOf(scene, FILE).length, 2);
+        },
+    },
+    {
+        title: "a join warns of a first key that the other controllers have on disk only",
+        start: THREE,
+        async play(scene) {
+            await encryptWith(scene, [KEY1]);
+            const unloaded = withKeys([KEY2, KEY1], { trigger: [KEY1] });
+            await scene.up(unloaded);
+            scene.addMachine("c4");
+            await scene.up({ ...unloaded, cp: "c1 c2 c4" });
+            assert.match(scene.warnings, /aescbc:key2 is the first key for secrets, but is not loaded on c1, c2/);
         },
     },
 ]);
