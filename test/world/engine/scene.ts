@@ -202,7 +202,7 @@ export class Scene {
     }
 
     /** Runs a command and records its log and outcomes. Returns the errors, or "". */
-    private async runCommand(
+    async runCommand(
         run: (options: UpOptions) => Promise<readonly Outcome[]>,
         options: UpOptions = {},
     ): Promise<string> {
