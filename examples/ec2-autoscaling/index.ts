@@ -51,7 +51,6 @@ const controlPlane = new MkeControlPlane(
             },
         },
         hooks,
-        // Encrypted, and kept on the machine that runs Pulumi, so that they outlive the instances.
         // Encrypted. A CI runner is deleted, so upload this directory after every run, as ec2-nodes' workflows do.
         backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
         machine: (name, options, zone) => {

@@ -1,4 +1,5 @@
-# Also set BACKUP_BUCKET and the masked PULUMI_ACCESS_TOKEN in the project's CI/CD variables.
+# Also set BACKUP_BUCKET in the project's CI/CD variables, and a masked PULUMI_ACCESS_TOKEN for each environment.
+# Mark the token of `prod` as protected, so that no other branch can read it.
 variables:
   PULUMI_STACK: prod
   UNLOCK:

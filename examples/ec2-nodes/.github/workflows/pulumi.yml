@@ -44,7 +44,7 @@ jobs:
     if: github.event_name != 'pull_request' && github.ref == 'refs/heads/main'
     environment: prod
     runs-on: self-hosted
-    # A later run waits for this one.
+    # A later run waits for this one. GitHub keeps only the newest waiting run, so a push drops a waiting manual run.
     concurrency:
       group: up-prod
       cancel-in-progress: false
