@@ -2,7 +2,7 @@
  * Builds the inspection report for one host from a dry run. A dry run probes the host and plans a create, an update and
  * a delete, without applying any of the plans.
  */
-import { reportedSentence } from "../model/drift";
+import { describeDrift, reportedSentence } from "../model/drift-sentences";
 import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
@@ -104,7 +104,7 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
     const { facts, existingNodePlans } = result;
     const { host, nodeName } = facts;
     const { drift: repairable = [], reported = [] } = existingNodePlans?.repair ?? {};
-    const drift = [...repairable.map(({ message }) => message), ...reported.map(reportedSentence)];
+    const drift = [...repairable.map(describeDrift), ...reported.map(describeDrift).map(reportedSentence)];
     const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
     // `pulumi up` would update a node that a resource owns, and create a resource for any other host.

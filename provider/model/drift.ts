@@ -1,68 +1,138 @@
 /**
- * A node's `drift` output is stored as English sentences, some of which determine what later runs do. This is the only
- * file that knows those sentences. All other code reads the `kind` of a `Drift`.
+ * Drift as data. Decisions read an entry's `kind`, its `subject` and the other values of that kind, never its sentence.
+ * drift-sentences.ts renders entries for users and for the state, and parses the stored ones.
  */
-import { type Impact, IMPACTS, permits, worstImpact } from "./rollout/impact";
+import { isDeepStrictEqual } from "node:util";
+import { type Impact, permits, worstImpact } from "./rollout/impact";
+
+/** The kinds without a subject. Each is about an operation on the whole node. */
+export const FIXED_DRIFT_KINDS = [
+    "update-failed",
+    "update-deferred",
+    "settings-interrupted",
+    "settings-rolled-back",
+    "change-unverified",
+    "upgrade-interrupted",
+    "maintenance-interrupted",
+    "maintenance-pending",
+    "unchecked",
+] as const;
+
+export type FixedDriftKind = (typeof FIXED_DRIFT_KINDS)[number];
+
+/** `subject` names what has drifted, such as a field, a path or an etcd member. All values are strings, as in the state. */
+type Finding<Kind extends string, Value extends string = never> = { readonly kind: Kind } & Readonly<
+    Record<"subject" | Value, string>
+>;
+
+/** A declared value that differs. `field` is in k0s.yaml, and `cluster-field` in the ClusterConfig object. */
+export type ValueFinding = Finding<"field" | "cluster-field" | "flag" | "variable" | "file"> & {
+    /** Why no update restores the value. */
+    readonly obstacle?: string;
+};
+
+type InputFinding =
+    | ValueFinding
+    | { readonly kind: "environment" }
+    | Finding<"unapplied-input" | "settings-to-load">
+    | Finding<"taint" | "label-missing" | "label-undeclared", "node">
+    | Finding<"label", "node" | "actual" | "desired">
+    | Finding<"stale-api-server", "reason">;
+
+/** The faults that the probe itself finds. Their subject is a path. */
+export const START_FAULTS = [
+    "unit-missing",
+    "unit-masked",
+    "unit-invalid",
+    "binary-missing",
+    "binary-mode",
+    "config-missing",
+    "config-invalid",
+    "file-missing",
+] as const;
+
+export type StartFaultKind = (typeof START_FAULTS)[number];
+
+/** Something that would make the next start of k0s fail, or change the node. */
+type StartFinding =
+    | Finding<StartFaultKind | "disabled" | "binary-broken" | "edited-field" | "drop-in-invalid">
+    | Finding<"other-version", "actual" | "desired">
+    | Finding<"other-flags", "flags">
+    | Finding<"token-missing", "version">
+    | Finding<"reference-missing", "setting">
+    | Finding<"renamed", "node">;
+
+/** `hosts` lists the member's peer hosts, separated by ", ". */
+type MemberValue = "hosts" | "id";
+type GhostValue = MemberValue | "healthy" | "voters" | "tolerated";
+
+type ClusterFinding =
+    | Finding<"ghost", GhostValue | "command">
+    | Finding<"foreign-ghost", GhostValue | "stack">
+    | Finding<"ghost-removal", MemberValue>
+    | Finding<"upgrade-abandoned", "newest">
+    | Finding<"api-unreachable" | "unchecked-join">
+    | Finding<"api-unready", "checks">
+    | Finding<"unstored-join", "role" | "host" | "resource">;
 
 /**
- * The sentences by which the state records each kind of drift. The first is written, and all are recognised. To reword
- * a message, add the new sentence in front. Never edit or remove a sentence: the state may be years old.
+ * One way in which a node differs from its desired state.
+ *
+ * The kind `other` is opaque text, such as an SSH error or a sentence from a later release. Use it only for drift that
+ * no later run needs to recognise, and that depends neither on the inputs nor on what a run has announced.
  */
-const SENTENCES = {
-    "update-failed": ["an update of this node did not complete"],
-    "update-deferred": ["an update of this node was deferred"],
-    "settings-interrupted": ["an earlier change of its k0s settings was interrupted"],
-    "settings-rolled-back": ["an earlier change of its k0s settings was rolled back"],
-    "change-unverified": ["the node has not passed its health checks since its last change"],
-    "upgrade-interrupted": ["an upgrade of k0s did not complete"],
-    "maintenance-interrupted": ["the maintenance of this node did not complete"],
-    "maintenance-pending": ["maintenance pending"],
-    unchecked: ["the host or its cluster could not be checked"],
-} as const satisfies Record<string, Wordings>;
-
-/** Starts the sentence of a pending upgrade, which goes on to name the versions. Reword it like `SENTENCES`. */
-const PENDING_UPGRADE_PREFIXES: Wordings = ["upgrade pending: "];
-
-/** Starts the output `state` if an update would rebuild the node. Reword it like `SENTENCES`. */
-const REBUILD_PREFIXES: Wordings = ["rebuild: "];
-
-/** Starts the stored sentence of drift that `pulumi up` leaves alone. Reword it like `SENTENCES`. */
-const REPORTED_PREFIXES: Wordings = ["not repaired by up: "];
-
-type Wordings = readonly [current: string, ...former: string[]];
-
-/** The kinds of drift whose message is always the same. */
-export type FixedDriftKind = keyof typeof SENTENCES;
-
-/** `other` is any drift that no later run needs to recognise, such as a stopped service, or a sentence from a later release. */
-export type DriftKind = FixedDriftKind | "upgrade-pending" | "other";
-
-/** One way in which a node differs from its desired state. Any drift makes the next `pulumi up` update the node. */
-export interface Drift {
-    readonly kind: DriftKind;
-    /** For display and storage. A stored sentence is kept as it was written. */
-    readonly message: string;
+export type Drift = (
+    | { readonly kind: FixedDriftKind }
+    | (Finding<"upgrade-pending"> & { readonly from?: string })
+    | InputFinding
+    | StartFinding
+    | ClusterFinding
+    | { readonly kind: "other"; readonly text: string }
+) & {
+    /** The sentence that the state has for this entry. It is written back as it is. */
+    readonly stored?: string;
     /** What an update was predicted to do to the node when this drift was found. Undefined if that is not known. */
     readonly impact?: Impact;
-}
+};
 
-export const FIXED_DRIFT_KINDS = Object.keys(SENTENCES) as readonly FixedDriftKind[];
+export type DriftKind = Drift["kind"];
 
 export function driftOf(kind: FixedDriftKind): Drift {
-    return { kind, message: SENTENCES[kind][0] };
+    return { kind };
 }
 
-export function pendingUpgradeDrift(from: string, to: string): Drift {
-    return { kind: "upgrade-pending", message: `${PENDING_UPGRADE_PREFIXES[0]}k0s ${from} to ${to}` };
-}
-
-export function otherDrift(message: string): Drift {
-    return { kind: "other", message };
+export function otherDrift(text: string): Drift {
+    return { kind: "other", text };
 }
 
 /** Makes Pulumi update a node for the sake of another one, such as a ghost. The node itself needs no repair. */
-export function carriedDrift(message: string): Drift {
-    return { ...otherDrift(message), impact: "none" };
+export function carriedDrift(drift: Drift): Drift {
+    return { ...drift, impact: "none" };
+}
+
+/** The subject and the other values of the entry's kind. */
+export function valuesOf(drift: Drift): Readonly<Record<string, string>> {
+    const { kind: _kind, stored: _stored, impact: _impact, ...values } = drift;
+    return values;
+}
+
+/** True if `drift` has the same finding, however an earlier run worded it, and whatever impact that run predicted. */
+export function includesDrift(drift: readonly Drift[], entry: Drift): boolean {
+    return drift.some((other) => other.kind === entry.kind && isDeepStrictEqual(valuesOf(other), valuesOf(entry)));
+}
+
+export function uniqueDrift(drift: readonly Drift[]): Drift[] {
+    return drift.filter((entry, index) => !includesDrift(drift.slice(0, index), entry));
+}
+
+/** True for an operation that is pending, unfinished or unchecked, as opposed to a difference that a probe has found. */
+export function isOperationDrift({ kind }: Drift): boolean {
+    return kind === "upgrade-pending" || FIXED_DRIFT_KINDS.some((fixed) => fixed === kind);
+}
+
+/** True for drift that every controller has. */
+export function isClusterDrift({ kind }: Drift): boolean {
+    return kind === "ghost" || kind === "foreign-ghost" || kind === "cluster-field" || kind === "upgrade-abandoned";
 }
 
 export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {
@@ -84,43 +154,4 @@ export function repairImpactOf(drift: readonly Drift[]): Impact | undefined {
     const worst = worstImpact(repairs.flatMap(({ impact }) => impact ?? []));
     const isKnown = repairs.length > 0 && repairs.every(({ impact }) => impact !== undefined);
     return isKnown || permits(worst, "restart") ? worst : undefined;
-}
-
-/** All messages in one line, as in the output `state`. */
-export function summarizeDrift(drift: readonly Drift[]): string {
-    return (needsRebuild(drift) ? REBUILD_PREFIXES[0] : "") + drift.map(({ message }) => message).join("; ");
-}
-
-/** Never throws, because stored outputs are not validated. */
-export function parseStoredDrift({ drift, state, repairImpact }: Readonly<Record<string, unknown>>): Drift[] {
-    const isRebuild = typeof state === "string" && startsWithAny(state, REBUILD_PREFIXES);
-    const impact = isRebuild ? "erase" : IMPACTS.find((name) => name === repairImpact && name !== "erase");
-    return sentencesIn(drift)
-        .filter((message) => !startsWithAny(message, REPORTED_PREFIXES))
-        .map((message) => ({ kind: kindOf(message), message, ...(impact && { impact }) }));
-}
-
-/** The sentence that shows and stores an entry of `ObservedOutputs.reported`. */
-export function reportedSentence(message: string): string {
-    return REPORTED_PREFIXES[0] + message;
-}
-
-/** The entries of the stored output `drift` that `reportedSentence` wrote, and that `parseStoredDrift` omits. */
-export function parseReportedDrift({ drift }: { readonly drift?: unknown }): string[] {
-    return sentencesIn(drift).flatMap((sentence) =>
-        REPORTED_PREFIXES.filter((prefix) => sentence.startsWith(prefix)).map(({ length }) => sentence.slice(length)),
-    );
-}
-
-function sentencesIn(drift: unknown): string[] {
-    return Array.isArray(drift) ? drift.map(String) : [];
-}
-
-function kindOf(message: string): DriftKind {
-    if (startsWithAny(message, PENDING_UPGRADE_PREFIXES)) return "upgrade-pending";
-    return FIXED_DRIFT_KINDS.find((kind) => SENTENCES[kind].some((sentence) => sentence === message)) ?? "other";
-}
-
-function startsWithAny(text: string, prefixes: Wordings): boolean {
-    return prefixes.some((prefix) => text.startsWith(prefix));
 }

@@ -22,7 +22,7 @@ export interface ObservedOutputs {
      * Drift that only an administrator can repair. It causes no update and holds nothing back, so the node counts as
      * `ready`. The state stores it as part of `drift`, with the status `degraded`.
      */
-    readonly reported?: readonly string[] | undefined;
+    readonly reported?: readonly Drift[] | undefined;
     /**
      * An ID that each `create` generates and writes to the host and the Node to prove ownership. Not a secret
      * (safety.md 6).

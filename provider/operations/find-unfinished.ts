@@ -15,7 +15,8 @@ import { findEffects, recordsOf } from "../effects";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../lock/running-update";
-import { otherDrift } from "../model/drift";
+import { includesDrift, otherDrift } from "../model/drift";
+import { describeDrift } from "../model/drift-sentences";
 import type { ObservedOutputs } from "../model/outputs";
 import { parseUpgradeRecord } from "../model/versions/upgrade";
 import type { Run } from "../run/run";
@@ -104,7 +105,7 @@ export async function refreshIfUnfinished(
     // The create of a replacement, or a resumed join, removes the abandoned joins too.
     if (abandoned.length === 0 || olds.status === "joining" || isReplaced()) return observed;
     const outs = observed ?? pickObservedOutputs(olds);
-    const added = abandoned.filter(({ message }) => !outs.drift.some((drift) => drift.message === message));
+    const added = abandoned.filter((entry) => !includesDrift(outs.drift, entry));
     return added.reduce(withAddedDrift, outs);
 }
 
@@ -127,8 +128,8 @@ async function refreshNode(
     const isUnreachable = props.status === "unreachable";
     const isHarmless = effects.every(({ kind }) => kind !== "move" && kind !== "settings");
     if (isUnreachable && isHarmless && verdict === "unfinished") {
-        const what = `${INTERRUPTED_DRIFT.message}, and its host is unreachable`;
-        const details = effects.map(({ drift }) => `; ${drift.message}`).join("");
+        const what = `${describeDrift(INTERRUPTED_DRIFT)}, and its host is unreachable`;
+        const details = effects.map(({ drift }) => `; ${describeDrift(drift)}`).join("");
         logOf(inputs).warn(`${what}${details}. ${unreachableHostAdvice(olds.host)}`);
         return undefined;
     }

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseHostKey } from "../adapters/ssh/host-key";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { intersectAddresses } from "../model/addresses";
+import type { Drift } from "../model/drift";
 import { findStartProblems } from "../decide/host/next-start";
 import { findHostMember } from "../decide/etcd/host-member";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
@@ -36,7 +37,7 @@ const RETRY_INTERVAL_MS = 1000;
 export async function finishOperation(
     operation: HostOperation,
     run: Run,
-    reported?: readonly string[],
+    reported?: readonly Drift[],
 ): Promise<ObservedOutputs> {
     const outputs = await readReadyOutputs(operation, run, reported);
     await settleEffects(operation, "completed", recordsOf(operation.cluster.kube, operation.clusterFacts));
@@ -52,7 +53,7 @@ export async function finishOperation(
 export async function readReadyOutputs(
     operation: HostOperation,
     run: Run,
-    reported?: readonly string[],
+    reported?: readonly Drift[],
 ): Promise<ObservedOutputs> {
     const { inputs, log } = operation;
     const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
@@ -105,7 +106,7 @@ async function readOutputsVia(
     const member = clusterFacts && findHostMember(hostFacts, clusterFacts, peerAddress);
     const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
     const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], hostFacts.addresses);
-    const reported = findStartProblems(hostFacts, [], inputs.installFlags).map(({ message }) => message);
+    const reported = findStartProblems(hostFacts, [], inputs.installFlags).map(({ drift }) => drift);
     return {
         ...identityOutputs(operation),
         ...(reported.length > 0 && { reported }),

@@ -1,4 +1,4 @@
-import { otherDrift } from "../model/drift";
+import { type Drift, otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { InvalidYaml } from "../cluster/unusable-helper";
@@ -6,7 +6,6 @@ import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { readFailingApiChecks } from "../cluster/cluster-view";
 import { findHostMember } from "../decide/etcd/host-member";
 import { certificateAndEtcdWarnings } from "../decide/health/warnings";
-import { describeFault } from "../decide/host/next-start";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
@@ -49,10 +48,8 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
 }
 
 function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown, host: HostFacts | undefined): NodeOutputs {
-    if (error instanceof LoneControllerError && error.cause instanceof InvalidYaml) {
-        const message = describeFault({ kind: "config-invalid", path: error.cause.path });
-        return withDrift(outs, "degraded", [otherDrift(message)]);
-    }
+    if (error instanceof LoneControllerError && error.cause instanceof InvalidYaml)
+        return withDrift(outs, "degraded", [{ kind: "config-invalid", subject: error.cause.path }]);
     if (error instanceof LoneControllerError) return withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]);
     if (error instanceof OtherClusterError) return withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]);
     return uncheckedOutputs(outs, host);
@@ -91,7 +88,7 @@ async function inspectHostFiles(
     session: Session,
     { cluster, nodeName, actualValues }: Facts,
     host: HostFacts,
-): Promise<string[]> {
+): Promise<Drift[]> {
     const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
     await warnOfMissingDefaults(node);
     const target = session.target.bindToMachine(machineIdentityOf(host));

@@ -10,7 +10,7 @@ import { findNodesToVerify } from "../decide/rollout/rollout-blockers";
 import { causesDisruption } from "../decide/rollout/change-sequence";
 import { type Facts, isHostSilent } from "../decide/tasks/facts";
 import { expandControllers } from "../inputs/controllers";
-import { summarizeDrift } from "../model/drift";
+import { summarizeDrift } from "../model/drift-sentences";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";

@@ -3,7 +3,8 @@ import type { InputChanges } from "../decide/tasks/changes";
 import { separateEdits } from "../decide/tasks/edits";
 import type { Facts } from "../decide/tasks/facts";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { summarizeDrift } from "../model/drift";
+import { isOperationDrift } from "../model/drift";
+import { summarizeDrift } from "../model/drift-sentences";
 
 /** What an in-place update does to its node, in the words of the live preview. */
 export function describeWork(
@@ -19,7 +20,7 @@ export function describeWork(
     ].filter((part) => part !== undefined);
     const { edited, drift } = separateEdits(facts, repair.drift, inputChanges);
     // The upgrade or maintenance covers the drift of its own interruption.
-    const repaired = work.length > 0 ? drift.filter(({ kind }) => kind === "other") : drift;
+    const repaired = work.length > 0 ? drift.filter((entry) => !isOperationDrift(entry)) : drift;
     if (edited.length > 0 && work.length === 0)
         work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
     if (repaired.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(repaired)}`);

@@ -1,7 +1,7 @@
 /** Pulumi shows no outputs of an unchanged resource, so drift is logged: each entry once in a run, at every log level. */
 import { rowLog } from "../basics/diagnostics";
-import { isClusterDrift } from "../model/cluster-drift";
-import { reportedSentence, summarizeDrift } from "../model/drift";
+import { type Drift, isClusterDrift } from "../model/drift";
+import { describeDrift, reportedSentence, summarizeDrift } from "../model/drift-sentences";
 import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";
 import { isFirstInRun } from "./once";
 import type { Run } from "./run";
@@ -10,13 +10,13 @@ const STORED_ADVICE = "If that has been repaired, `pulumi up --refresh` ends thi
 
 export function printDrift(run: Run, outs: NodeOutputs): void {
     const log = rowLog(diagnosticRowOf(outs), "info");
-    const isNew = (list: string, message: string): boolean =>
-        isFirstInRun(run, isClusterDrift(message) ? outs.clusterId : outs.token, list, message);
-    const drift = outs.drift.filter(({ message }) => isNew("drift", message));
+    const isNew = (list: string, entry: Drift): boolean =>
+        isFirstInRun(run, isClusterDrift(entry) ? outs.clusterId : outs.token, list, describeDrift(entry));
+    const drift = outs.drift.filter((entry) => isNew("drift", entry));
     if (drift.length > 0) log.line(`drift: ${summarizeDrift(drift)}`, "quiet");
     // A refresh does not declare the resource. Any other command may repeat what an old refresh has stored.
     const isFresh = run.program.resourceOf(outs) === undefined;
-    for (const message of outs.reported ?? [])
-        if (isNew("reported", message))
-            log.warn(reportedSentence(isFresh ? message : `${message.replace(/\.$/, "")}. ${STORED_ADVICE}`));
+    const reported = (outs.reported ?? []).filter((entry) => isNew("reported", entry));
+    for (const sentence of reported.map(describeDrift))
+        log.warn(reportedSentence(isFresh ? sentence : `${sentence.replace(/\.$/, "")}. ${STORED_ADVICE}`));
 }

@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { normalizeAddress } from "../model/addresses";
-import { summarizeDrift } from "../model/drift";
+import { summarizeDrift } from "../model/drift-sentences";
 import { areFlagsEquivalent } from "../model/machine/flags";
 import { nodeKindOf } from "../model/inputs";
 import { HIDDEN_INPUTS } from "../model/program/hidden-inputs";

@@ -1,12 +1,6 @@
 import type { ResourceRow } from "../basics/diagnostics";
-import {
-    type Drift,
-    hasDrift,
-    parseReportedDrift,
-    parseStoredDrift,
-    repairImpactOf,
-    reportedSentence,
-} from "../model/drift";
+import { type Drift, hasDrift, repairImpactOf } from "../model/drift";
+import { describeDrift, parseReportedDrift, parseStoredDrift, reportedSentence } from "../model/drift-sentences";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
 import { withNextStep } from "../basics/next-step";
@@ -49,7 +43,7 @@ export function buildNodeOutputs(inputs: StoredInputs, observedState: ObservedOu
 
 /** Adds an entry to `drift`. A ready node becomes degraded, with that entry as its one-line summary (`state`). */
 export function withAddedDrift<T extends ObservedOutputs>(outs: T, drift: Drift): T {
-    const degraded = outs.status === "ready" && ({ status: "degraded", state: drift.message } as const);
+    const degraded = outs.status === "ready" && ({ status: "degraded", state: describeDrift(drift) } as const);
     return { ...outs, ...degraded, drift: [...outs.drift, drift] };
 }
 
@@ -82,13 +76,13 @@ export function readNodeOutputs(stored: RawObject): NodeOutputs {
  */
 export function encodeOutputs(outputs: object): Record<string, unknown> {
     const { reported = [], ...others }: Partial<ObservedOutputs> = outputs;
-    const sentences = reported.map((message) => reportedSentence(printable(message)));
+    const sentences = reported.map((entry) => reportedSentence(printable(describeDrift(entry))));
     const degraded = sentences.length > 0 &&
         others.status === "ready" && { status: "degraded", state: sentences.join("; ") };
     const outs = {
         ...others,
         ...degraded,
-        drift: others.drift?.map(({ message }) => message).concat(sentences),
+        drift: others.drift?.map(describeDrift).concat(sentences),
         repairImpact: repairImpactOf(others.drift ?? []),
     };
     const isBigInt = (value: unknown): boolean => typeof value === "bigint";

@@ -3,7 +3,8 @@
  * version (`upgradeTarget`) only if its inputs set `upgrade: "in-place"` and `k0s.version`.
  */
 import { RefusedError } from "../basics/errors";
-import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
+import { hasDrift } from "../model/drift";
+import { summarizeDrift } from "../model/drift-sentences";
 import type { StoredInputs } from "../model/inputs";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN, asKnownString } from "../model/raw-object";
 import { isOlder } from "../model/versions/k0s-version";
@@ -28,7 +29,7 @@ export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     const target = upgradeTarget(baseOutputs);
     if (status === "joining" || target === undefined || k0sVersion === undefined) return baseOutputs;
     if (!isOlder(k0sVersion, target)) return baseOutputs;
-    return withAddedDrift(baseOutputs, pendingUpgradeDrift(k0sVersion, target));
+    return withAddedDrift(baseOutputs, { kind: "upgrade-pending", subject: target, from: k0sVersion });
 }
 
 /** Undoes `withPendingUpgrade`, including its effect on `status` and on the one-line summary `state`. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { otherDrift } from "../../provider/model/drift";
 import { describe, it } from "mocha";
 import { ConnectionError } from "../../provider/basics/errors";
 import { Run } from "../../provider/run/run";
@@ -39,8 +40,10 @@ describe("the outputs of a node that is ready", () => {
         const { operation } = buildOperation({ hostFacts: controllerHost("c3") });
         operation.target.probe = () => Promise.reject(new ConnectionError({ stage: "probing", what: "no response" }));
         const inputs = { ...operation.inputs, timeouts: { ...operation.inputs.timeouts, connect: 1 } };
-        const { reported } = await readReadyOutputs({ ...operation, inputs }, new Run(), ["the binary does not run"]);
-        assert.deepEqual(reported, ["the binary does not run"]);
+        const { reported } = await readReadyOutputs({ ...operation, inputs }, new Run(), [
+            otherDrift("the binary does not run"),
+        ]);
+        assert.deepEqual(reported, [otherDrift("the binary does not run")]);
     });
 
     it("say of a worker through which API server it joined", async () => {

@@ -329,7 +329,7 @@ describe("deciding a repair", () => {
         );
         assert.deepEqual(
             [repair?.action, repair?.drift],
-            ["wait-ready", [{ kind: "other", message: "Node w1 is NotReady" }]],
+            ["wait-ready", [{ kind: "other", text: "Node w1 is NotReady" }]],
         );
     });
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
+import { describeDrift } from "../../provider/model/drift-sentences";
 import { SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { TestCluster } from "../world/support/test-cluster";
@@ -40,7 +41,10 @@ describe("reverting a failed update", function () {
         const failed = await outputsAfterFailure(world.update(name, id, outs, inputs), /rollout has stopped/);
         sim.onEvent(undefined);
         newRun();
-        assert.deepEqual([failed["status"], failed["drift"]], ["degraded", [driftOf("upgrade-interrupted").message]]);
+        assert.deepEqual(
+            [failed["status"], failed["drift"]],
+            ["degraded", [describeDrift(driftOf("upgrade-interrupted"))]],
+        );
         return { id, outs: failed };
     }
 
@@ -139,7 +143,7 @@ describe("reverting a failed update", function () {
             assert.deepEqual(properties["environment"], { PASSWORD: { ...SECRET_SIGNATURE, value: "old" } });
             return true;
         });
-        assert.deepEqual(failed["drift"], [driftOf("update-failed").message]);
+        assert.deepEqual(failed["drift"], [describeDrift(driftOf("update-failed"))]);
         newRun();
         const { drift } = await world.update("w1", made.id, failed, good);
         assert.deepEqual([drift, restarts], [[], 2]);

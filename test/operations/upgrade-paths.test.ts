@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
+import { describeDrift } from "../../provider/model/drift-sentences";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
@@ -123,7 +124,7 @@ describe("the hooks of an upgrade", function () {
         await assert.rejects(up(["c1"], hooked("echo after", "exit 3")), /hooks\.beforeUpgrade\[0\] failed/);
         assert.deepEqual(
             [seen, states.get("c1")?.outs["drift"]],
-            [["c1 exit 3"], [driftOf("upgrade-interrupted").message]],
+            [["c1 exit 3"], [describeDrift(driftOf("upgrade-interrupted"))]],
         );
     });
 
@@ -136,7 +137,7 @@ describe("the hooks of an upgrade", function () {
             const c2 = (hook: string): Promise<void> => up(["c2"], { role, ...hooked(hook) });
             const failure = { topic: "upgrade-failed", message: /hooks\.afterUpgrade\[0\] failed/ };
             await assert.rejects(c2("exit 1"), failure);
-            assert.deepEqual(states.get("c2")?.outs["drift"], [driftOf("upgrade-interrupted").message]);
+            assert.deepEqual(states.get("c2")?.outs["drift"], [describeDrift(driftOf("upgrade-interrupted"))]);
             await up(["c1"], hooked("echo after"));
             await assert.rejects(c2("exit 2"), failure);
             await c2("echo after");

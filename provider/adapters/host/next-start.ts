@@ -1,6 +1,7 @@
 /** Parses the part of the probe's output that `scripts/lib-next-start.sh` prints. */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { type NextStartFacts, START_FAULTS, type StartFault } from "../../model/machine/next-start";
+import type { NextStartFacts, StartFault } from "../../model/machine/next-start";
+import { START_FAULTS } from "../../model/drift";
 import type { ProbeRecord } from "./probe-record";
 import { parseRedactedCommand, REDACTED } from "./unit-command";
 

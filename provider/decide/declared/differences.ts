@@ -5,12 +5,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { deepPrintable } from "../../basics/text";
 import type { HostFacts, NodeSettings } from "../../model/host";
+import type { ValueFinding } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import { allFlagValues, changedFlagNames, flagNames } from "../../model/machine/flags";
 import { environmentHash } from "../../model/options/environment";
 import { desiredSha256 } from "../../model/options/files";
 import { type Field, formatPath, listFields, readField } from "../../model/settings/config-fields";
-import { describeFieldDrift, listDriftedFields } from "../../model/settings/declared-values";
+import { listDriftedFields } from "../../model/settings/declared-values";
 import { findSettingRow } from "../../model/settings/table";
 import { settingsOf } from "../host/applied-inputs";
 import { missingFlags } from "../host/flag-drift";
@@ -32,7 +33,7 @@ export interface Difference {
     readonly kind: "field" | "flag" | "variable" | "file" | "key-file";
     /** A setting's name as in settings/table.ts, or the path of a file. */
     readonly name: string;
-    readonly message: string;
+    readonly drift: ValueFinding;
     /** Why no update restores the value. */
     readonly obstacle: string | undefined;
     readonly field?: DifferingField;
@@ -49,9 +50,9 @@ export function listSettingDifferences(facts: NodeFacts, previous: NodeInputs): 
     const settings = [
         ...fields.map((field): Difference => {
             const name = formatPath(field.path);
-            const message = describeFieldDrift(name, field.source);
+            const kind = field.source === "k0s.yaml" ? "field" : "cluster-field";
             const obstacle = field.risk ? riskObstacle(field.risk) : findWorkersObstacle(facts, name);
-            return { kind: "field", name, message, obstacle, field };
+            return { kind: "field", name, drift: { kind, subject: name }, obstacle, field };
         }),
         ...listFlagDifferences(facts, previous),
         ...listVariableDifferences(facts, previous),
@@ -68,7 +69,7 @@ export function listFileDifferences(facts: NodeFacts, previous: NodeInputs): Dif
     const describe = (kind: Difference["kind"], name: string, obstacle: string): Difference => ({
         kind,
         name,
-        message: `file ${name} differs from the program`,
+        drift: { kind: "file", subject: name },
         obstacle,
     });
     const foreignPaths = isDeepStrictEqual(oldSums, sums) ? differingFiles : [];
@@ -134,7 +135,7 @@ function listFlagDifferences(facts: NodeFacts, previous: NodeInputs): Difference
         .map((name) => ({
             kind: "flag",
             name,
-            message: `flag ${name} of the k0s service differs from the program`,
+            drift: { kind: "flag", subject: name },
             obstacle: fixedObstacle(name) ?? serviceObstacle,
         }));
 }
@@ -145,7 +146,7 @@ function listVariableDifferences(facts: NodeFacts, previous: NodeInputs): Differ
     return (facts.actualValues?.service?.differingVariables ?? []).map((variable) => ({
         kind: "variable",
         name: `environment.${variable}`,
-        message: `variable ${variable} of the k0s service differs from the program`,
+        drift: { kind: "variable", subject: variable },
         obstacle: fixedObstacle(`environment.${variable}`),
     }));
 }

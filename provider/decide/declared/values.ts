@@ -77,10 +77,11 @@ export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRest
     const fields = writesAll ? differences.flatMap(({ field }) => field ?? []) : settledFields(facts, previous);
     const isAdopted = ownershipMarkerOf(host)?.lacking !== undefined || state.origin === "adopted";
     return {
-        restored: restored.map(({ message }) => message),
-        reported: select("report", "refuse").map(
-            ({ message, obstacle = restartObstacle ?? "" }) => `${message} (${obstacle})`,
-        ),
+        restored: restored.map(({ drift }) => drift),
+        reported: select("report", "refuse").map(({ drift, obstacle = restartObstacle ?? "" }) => ({
+            ...drift,
+            obstacle,
+        })),
         restoredFields: restored.flatMap(({ field }) => field ?? []),
         restoredFlags: namesOf(restored.filter(({ kind }) => kind === "flag")),
         restoresEnvironment: restored.some(({ kind }) => kind === "variable"),

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { deepPrintable } from "../../basics/text";
-import { type Drift, otherDrift } from "../../model/drift";
+import type { Drift } from "../../model/drift";
 import { environmentHash } from "../../model/options/environment";
 import { areFlagsEquivalent } from "../../model/machine/flags";
 import type { AppliedInputs, HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
@@ -43,7 +43,7 @@ export function findUnappliedSettings(host: HostFacts, inputs: ComparedInputs): 
 }
 
 export function unappliedInputDrift(name: string): Drift {
-    return otherDrift(`\`${name}\` was last applied to the host with another value`);
+    return { kind: "unapplied-input", subject: name };
 }
 
 /** Corrects the state's settings with those that were last applied to the host. */

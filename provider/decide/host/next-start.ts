@@ -4,6 +4,7 @@
  */
 import { shortList } from "../../basics/text";
 import { changedFlagNames, joinFlagValues, lastFlagValue } from "../../model/machine/flags";
+import type { Drift } from "../../model/drift";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { findOtherVersion, type StartFault, type StartProblem } from "../../model/machine/next-start";
@@ -24,18 +25,18 @@ export function findStartProblems(
     const unit = k0sUnitOf(host);
     if (unit === undefined) return [];
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
-    const faults = (host.nextStart?.faults ?? []).map((fault) => ({ ...fault, message: describeFault(fault) }));
+    const faults = (host.nextStart?.faults ?? []).map((fault) => ({ ...fault, drift: faultDrift(fault) }));
     // A stopped service is drift of its own, and is enabled when it is started.
     const isDisabled =
         !unit.enabled && isActiveOrActivating(unit) && !faults.some(({ kind }) => kind.startsWith("unit-"));
-    const problemsOf = (kind: StartProblem["kind"], message: string | undefined): StartProblem[] =>
-        message === undefined ? [] : [{ kind, message }];
+    const problemsOf = (kind: StartProblem["kind"], drift: Drift | undefined): StartProblem[] =>
+        drift === undefined ? [] : [{ kind, drift }];
     return [
         ...faults,
-        ...problemsOf("disabled", isDisabled ? `${service} is not enabled, so it would not start at boot` : undefined),
-        ...problemsOf("other-version", describeOtherVersion(host, unit, knownVersions)),
-        ...problemsOf("other-flags", describeOtherFlags(host, unit, service, installFlags)),
-        ...problemsOf("join-state", describeLostJoinState(host, unit)),
+        ...problemsOf("disabled", isDisabled ? { kind: "disabled", subject: service } : undefined),
+        ...problemsOf("other-version", otherVersionDrift(host, unit, knownVersions)),
+        ...problemsOf("other-flags", otherFlagsDrift(host, unit, service, installFlags)),
+        ...problemsOf("join-state", lostJoinStateDrift(host, unit)),
     ];
 }
 
@@ -44,45 +45,24 @@ export function preventsStart({ kind }: StartProblem): boolean {
     return kind !== "disabled" && kind !== "other-flags" && kind !== "join-state";
 }
 
-export function describeFault({ kind, path }: StartFault): string {
-    switch (kind) {
-        case "unit-missing":
-            return `the service file ${path} is missing`;
-        case "unit-masked":
-            return `the service file ${path} is masked or empty`;
-        case "unit-invalid":
-            return `the service ${path} or one of its drop-ins is invalid`;
-        case "binary-missing":
-            return `the k0s binary ${path} is missing`;
-        case "binary-mode":
-            return `the k0s binary ${path} is not executable`;
-        case "config-missing":
-            return `the configuration ${path} is missing`;
-        case "config-invalid":
-            return `the configuration ${path} is not valid`;
-        case "file-missing":
-            return `${path} is missing, and k0s needs it at its next start`;
-    }
+function faultDrift({ kind, path }: StartFault): Drift {
+    return { kind, subject: path };
 }
 
-function describeOtherVersion(
-    host: HostFacts,
-    { args }: UnitFacts,
-    knownVersions: readonly string[],
-): string | undefined {
+function otherVersionDrift(host: HostFacts, { args }: UnitFacts, knownVersions: readonly string[]): Drift | undefined {
     const accepted = host.status.state === "responding" ? [host.status.version] : knownVersions;
     const version = findOtherVersion(host.nextStart, ownershipMarkerOf(host)?.operation?.kind, accepted);
     const [[path = ""], [current]] = [args, accepted];
-    if (version === "") return `the k0s binary ${path} does not run`;
-    return version && current && `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
+    if (version === "") return { kind: "binary-broken", subject: path };
+    return version && current ? { kind: "other-version", subject: path, actual: version, desired: current } : undefined;
 }
 
-function describeOtherFlags(
+function otherFlagsDrift(
     host: HostFacts,
     { args }: UnitFacts,
     service: string,
     installFlags: readonly string[],
-): string | undefined {
+): Drift | undefined {
     const { runningArgs } = host.nextStart ?? {};
     // A change of settings rewrites the service before it restarts k0s.
     if (runningArgs === undefined || ownershipMarkerOf(host)?.operation !== undefined) return undefined;
@@ -93,21 +73,19 @@ function describeOtherFlags(
         (name) => !ignored.includes(name),
     );
     if (names.length === 0) return undefined;
-    return `${service} would start with other flags than k0s runs with: ${shortList(names)}`;
+    return { kind: "other-flags", subject: service, flags: shortList(names) };
 }
 
 /** The files that show k0s that its node has joined. */
-function describeLostJoinState({ status, data, tokenFile }: HostFacts, { args }: UnitFacts): string | undefined {
+function lostJoinStateDrift({ status, data, tokenFile }: HostFacts, { args }: UnitFacts): Drift | undefined {
     if (status.state !== "responding") return undefined;
     if (status.role === "controller") {
         const isLost = !data.etcdDatabase && data.etcdDirectories?.length === 0;
-        return isLost ? describeFault({ kind: "file-missing", path: `${data.dir}/etcd/member/snap/db` }) : undefined;
+        return isLost ? { kind: "file-missing", subject: `${data.dir}/etcd/member/snap/db` } : undefined;
     }
     if (tokenFile === "token") return undefined;
-    if (!data.kubeletConf) return describeFault({ kind: "file-missing", path: `${data.dir}/kubelet.conf` });
+    if (!data.kubeletConf) return { kind: "file-missing", subject: `${data.dir}/kubelet.conf` };
     const tokenPath = lastFlagValue(args, "--token-file");
     const needsToken = status.version === VERSION_REQUIRING_JOIN_TOKEN && tokenPath !== undefined;
-    return needsToken
-        ? `${tokenPath} holds no join token, and k0s ${status.version} needs one at each start`
-        : undefined;
+    return needsToken ? { kind: "token-missing", subject: tokenPath, version: status.version } : undefined;
 }

@@ -1,4 +1,5 @@
 import { type NodeObject, type NodeTaint, isSameTaint } from "../../model/cluster";
+import type { Drift } from "../../model/drift";
 import { isFlagEnabled } from "../../model/machine/flags";
 import type { NodeSettings } from "../../model/host";
 import { minorsBehind } from "../../model/versions/k0s-version";
@@ -55,7 +56,7 @@ export function taintDrift(
     node: NodeObject | undefined,
     wanted: readonly string[],
     { hasPartialInputs = false } = {},
-): string[] {
+): Drift[] {
     if (node === undefined) return [];
     const presentIds = wanted
         .map(parseTaint)
@@ -63,7 +64,7 @@ export function taintDrift(
     return parseManagedTaintIds(node.annotations)
         .filter((id) => !presentIds.includes(id))
         .filter((id) => !hasPartialInputs || wanted.map(parseTaint).map(taintId).includes(id))
-        .map((id) => `taint ${id} of Node ${node.name} differs from the program`);
+        .map((id) => ({ kind: "taint", subject: id, node: node.name }));
 }
 
 /** The IDs of the wanted taints that an adopted Node has never had. */

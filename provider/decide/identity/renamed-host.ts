@@ -1,4 +1,5 @@
-import { otherDrift } from "../../model/drift";
+import type { Drift } from "../../model/drift";
+import { describeDrift } from "../../model/drift-sentences";
 import { type HostFacts, registeredNodeName } from "../../model/host";
 import type { RepairAction } from "../tables/repair-actions";
 import { NO_REPAIR, type Repair, type RepairSituation } from "../repair/repair-plan";
@@ -21,8 +22,12 @@ export function findChangedNodeName(host: Pick<HostFacts, "units" | "hostName">,
     return newName === nodeName ? undefined : newName;
 }
 
+export function hostRenameDrift(newName: string, nodeName: string): Drift {
+    return { kind: "renamed", subject: newName, node: nodeName };
+}
+
 export function describeHostRename(newName: string, nodeName: string): string {
-    return `the machine was renamed to ${newName}, but its Node is ${nodeName}`;
+    return describeDrift(hostRenameDrift(newName, nodeName));
 }
 
 export function hostRenameAdvice(host: Pick<HostFacts, "units">, nodeName: string): string {
@@ -66,7 +71,7 @@ export function failRepairIfRenamed(
     if (newName === undefined || !INEFFECTIVE_ACTIONS.includes(action)) return undefined;
     return {
         ...NO_REPAIR,
-        drift: [otherDrift(describeHostRename(newName, nodeName)), ...drift],
+        drift: [hostRenameDrift(newName, nodeName), ...drift],
         action: "fail",
         topic: "renamed-machine",
         advice: hostRenameAdvice(host, nodeName),

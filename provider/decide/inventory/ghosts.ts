@@ -1,6 +1,7 @@
 /** Finds the ghosts that a stack reports as drift. No node's own checks would notice them. */
 import { formatCount } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
+import type { Drift } from "../../model/drift";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import { findGhostReason, type Ghost, ORPHANED } from "../../model/membership/ghost";
 import { heartbeatAge } from "../../model/membership/heartbeats";
@@ -9,7 +10,6 @@ import { majority } from "../../model/membership/majority";
 import { isNodeOfMember } from "../../model/membership/node-identity";
 import { areInSameStack, stackOfOwner } from "../../model/program/owner";
 import { countVoters } from "../plans/plan-common";
-import { describeMember } from "../health/cluster-health";
 import { livenessOf } from "../dead-nodes/dead-nodes";
 import { recordedControllers } from "../identity/recorded-nodes";
 import type { StoredNode } from "./stored-nodes";
@@ -71,18 +71,22 @@ function toGhost(member: Member, cluster: ClusterFacts, owner: string): Ghost {
 }
 
 /** The drift of each of `owner`'s controllers. The command has `--refresh`, because `refresh --preview-only` stores nothing. */
-export function describeGhosts(ghosts: readonly Ghost[], cluster: ClusterFacts, owner: string): string[] {
+export function ghostDrift(ghosts: readonly Ghost[], cluster: ClusterFacts, owner: string): Drift[] {
     const { voters, healthy } = countVoters(cluster);
     const tolerated = formatCount(Math.max(0, healthy - majority(voters)), "more failure");
     const ownHosts = listRemovableGhosts(ghosts, owner).map(({ host }) => host);
     return ghosts.map(({ member, node }) => {
-        const advice = areInSameStack(node.owner, owner)
-            ? `If its machine is gone for good, run \`${removeUnreachableCommand(ownHosts)} --refresh\``
-            : `Repair or remove it in the stack ${stackOfOwner(node.owner)}`;
-        return (
-            `etcd member ${describeMember(member)} ${ORPHANED}: ` +
-            `${healthy} of ${voters} voters are healthy, so etcd tolerates ${tolerated}. ${advice}`
-        );
+        const values = {
+            subject: member.name === "" ? "<unnamed>" : member.name,
+            hosts: member.peerHosts.join(", "),
+            id: memberIdToHex(member.id),
+            healthy: String(healthy),
+            voters: String(voters),
+            tolerated,
+        };
+        return areInSameStack(node.owner, owner)
+            ? { kind: "ghost", ...values, command: `${removeUnreachableCommand(ownHosts)} --refresh` }
+            : { kind: "foreign-ghost", ...values, stack: stackOfOwner(node.owner) };
     });
 }
 

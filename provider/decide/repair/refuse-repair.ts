@@ -2,7 +2,8 @@
 import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
-import { otherDrift, summarizeDrift } from "../../model/drift";
+import { otherDrift } from "../../model/drift";
+import { summarizeDrift } from "../../model/drift-sentences";
 import { removeUnreachableCommand } from "../../model/program/intent";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { type Refusal, refuse } from "../plans/refusal";

@@ -5,7 +5,7 @@ import type { Scenario } from "../tables/matrix";
 import { LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "../plans/plan-common";
 import { RECONFIGURE } from "../../model/host";
-import { otherDrift } from "../../model/drift";
+import { type Drift, otherDrift } from "../../model/drift";
 import { unrepairableDrift, type Repair, type RepairSituation, NO_REPAIR } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../identity/scenario";
 import { apiServerAnnotationDrift } from "../api-access/stranded-workers";
@@ -32,27 +32,26 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     const marker = ownershipMarkerOf(host);
     const node = findNodeOfHost(host, cluster, nodeName);
     const nodeOwnership = ownershipAnnotationsOf(node);
-    // The `adopt` policy specifies which nodes a resource may claim. "unmarked" accepts a node without ownership
-    // records, but never takes a node from another resource.
-    const claim = { owner, adopt: "unmarked", ...omitUndefined({ token: state.token }) } as const;
+    // The result's `decision` is ignored, so nothing is taken over. Under any other `adopt` policy, `why` would name
+    // that policy, which the user did not set.
+    const claim = { owner, adopt: "takeOver", ...omitUndefined({ token: state.token }) } as const;
     const { ownedBy, token: tokenComparison, why } = determineOwnership(marker, nodeOwnership, claim);
     // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares.
-    if (ownedBy === "other" && situation.mayReclaim !== true)
-        return unrepairableDrift([withoutAdoptPolicy(why)], "other-owner");
-    const drift: string[] = [];
-    if (tokenComparison === "other") drift.push("the node's ownership token differs from the one in state");
-    if (marker === undefined) drift.push("the host has no ownership marker");
+    if (ownedBy === "other" && situation.mayReclaim !== true) return unrepairableDrift([why], "other-owner");
+    const drift: Drift[] = [];
+    if (tokenComparison === "other") drift.push(otherDrift("the node's ownership token differs from the one in state"));
+    if (marker === undefined) drift.push(otherDrift("the host has no ownership marker"));
     if (node !== undefined && nodeOwnership?.owner === undefined)
-        drift.push(`Node ${nodeName} has no owner annotation`);
+        drift.push(otherDrift(`Node ${nodeName} has no owner annotation`));
     // A removal that was undone keeps the record of its workloads for a retry, although the node itself has no drift.
-    drift.push(...effects.filter(({ kind }) => kind !== "workloads").map((effect) => effect.drift.message));
+    drift.push(...effects.filter(({ kind }) => kind !== "workloads").map((effect) => effect.drift));
     drift.push(
-        ...apiServerAnnotationDrift(host, node),
+        ...apiServerAnnotationDrift(host, node).map(otherDrift),
         ...labelDrift(node, situation),
         ...taintDrift(node, situation.taints, situation),
     );
     return {
-        drift: drift.map(otherDrift),
+        drift,
         action: drift.length === 0 ? "nothing" : REWRITE_METADATA,
         uncordon: effects.some(({ kind }) => kind === "cordon"),
         ...(effects.length > 0 && { hasOpenEffects: true }),
@@ -60,25 +59,19 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     };
 }
 
-/** Strips `, and adopt is "unmarked"` from the message, because the user did not set that policy. */
-function withoutAdoptPolicy(message: string): string {
-    return message.replace(/, and adopt.*$/, "");
-}
-
 /** A missing Node is reported separately. */
 function labelDrift(
     node: NodeObject | undefined,
     { labels: desiredLabels, hasPartialInputs }: RepairSituation,
-): string[] {
+): Drift[] {
     if (node === undefined) return [];
     const managedKeys = node.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
-    return [...new Set([...Object.keys(desiredLabels), ...managedKeys])].flatMap((key) => {
+    return [...new Set([...Object.keys(desiredLabels), ...managedKeys])].flatMap((key): Drift | Drift[] => {
         const [actual, desired] = [node.labels[key], desiredLabels[key]];
         if (actual === desired) return [];
-        if (desired === undefined)
-            return hasPartialInputs ? [] : `label ${key} of Node ${node.name} is not in the program`;
-        const difference =
-            actual === undefined ? "missing" : `${JSON.stringify(actual)}, not ${JSON.stringify(desired)}`;
-        return `label ${key} of Node ${node.name} is ${difference}`;
+        const label = { subject: key, node: node.name };
+        if (desired === undefined) return hasPartialInputs ? [] : { kind: "label-undeclared", ...label };
+        if (actual === undefined) return { kind: "label-missing", ...label };
+        return { kind: "label", ...label, actual: JSON.stringify(actual), desired: JSON.stringify(desired) };
     });
 }

@@ -1,14 +1,13 @@
 /** Decides which of the problems of a node's next start an update repairs, and which it only reports. */
 import { isDeepStrictEqual } from "node:util";
 import { listFields, readField, withField } from "../../model/settings/config-fields";
-import { otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { findDifferingFields, QUOTA_RISK } from "../declared/config";
 import { versionsOfStoredNode } from "../host/known-versions";
 import { findStartProblems } from "../host/next-start";
-import { describeHostRename, findChangedNodeName } from "../identity/renamed-host";
+import { findChangedNodeName, hostRenameDrift } from "../identity/renamed-host";
 import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./repair-plan";
 
 /** What is known of a node besides its host's facts. */
@@ -31,7 +30,7 @@ export function withStartRepair(otherRepairs: Repair, situation: RepairSituation
     const repair =
         newName === undefined
             ? otherRepairs
-            : mergeRepairs(otherRepairs, reportOnly([describeHostRename(newName, nodeName)]));
+            : mergeRepairs(otherRepairs, reportOnly([hostRenameDrift(newName, nodeName)]));
     const planned = planStartRepair(host, {
         knownVersions: versionsOfStoredNode(situation),
         installFlags: situation.installFlags,
@@ -43,8 +42,8 @@ export function withStartRepair(otherRepairs: Repair, situation: RepairSituation
     const { problems, repairs } = nextStart;
     if (problems.length === 0) return repair;
     const own: Repair = {
-        ...reportOnly(problems.filter((problem) => !repairs.includes(problem)).map(({ message }) => message)),
-        drift: repairs.map(({ message }) => otherDrift(message)),
+        ...reportOnly(problems.filter((problem) => !repairs.includes(problem)).map(({ drift }) => drift)),
+        drift: repairs.map(({ drift }) => drift),
         action: repairs.length === 0 ? "nothing" : "adopt",
     };
     return { ...repair, ...mergeRepairs(repair, own), nextStart };

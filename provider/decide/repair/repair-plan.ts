@@ -20,11 +20,11 @@ import type { Topic } from "../../basics/topics";
 export interface Repair {
     /**
      * Describes how the node differs from a healthy one; empty if it does not. The same state must always produce the
-     * same messages.
+     * same entries.
      */
     readonly drift: readonly Drift[];
     /** Drift that an update leaves alone, without failing. It has no influence on `action`. */
-    readonly reported?: readonly string[];
+    readonly reported?: readonly Drift[];
     /** How the host's values differ from the declared ones. */
     readonly values?: ValueDrift;
     /** Set if the node would not come back from a reboot as it is. */
@@ -151,7 +151,7 @@ export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair 
     };
 }
 
-export function reportOnly(reported: readonly string[]): Repair {
+export function reportOnly(reported: readonly Drift[]): Repair {
     return reported.length === 0 ? NO_REPAIR : { ...NO_REPAIR, reported };
 }
 

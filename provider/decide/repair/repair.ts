@@ -18,7 +18,7 @@
 import { shortList } from "../../basics/text";
 import { findMemberByAddress, haveCommonAddress, serverOfUrl } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
-import { type Drift, driftOf, type FixedDriftKind, otherDrift } from "../../model/drift";
+import { type Drift, type FixedDriftKind, driftOf, otherDrift } from "../../model/drift";
 import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
 import { findUnappliedSettings, unappliedInputDrift } from "../host/applied-inputs";
@@ -26,7 +26,7 @@ import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { processDrift } from "../host/processes";
-import { describeGhosts } from "../inventory/ghosts";
+import { ghostDrift } from "../inventory/ghosts";
 import { explainRetiredServer, listSettingsToLoad } from "../settings/workers";
 import { isBrieflyNotReady } from "../health/cluster-health";
 import type { VerdictReport } from "../etcd/etcd-verdict";
@@ -84,7 +84,7 @@ export function planNodeRepair(situation: RepairSituation): Repair {
         planSettingsRepair(situation, scenario.scenario),
         planValueRepair(situation, scenario.scenario),
     );
-    const ghostReport = reportOnly(describeGhosts(situation.ghosts ?? [], cluster, situation.owner));
+    const ghostReport = reportOnly(ghostDrift(situation.ghosts ?? [], cluster, situation.owner));
     const repair = mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
         mergeRepairs(
@@ -136,25 +136,20 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
-    const serviceDifferences = [
-        ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
-        ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
+    const serviceDifferences: Drift[] = [
+        ...driftedFlags.map((name): Drift => ({ kind: "flag", subject: name })),
+        ...(isEnvironmentDrifted ? [{ kind: "environment" } as const] : []),
     ];
     const differences = [
         ...(situation.keepsRunning === true ? [] : serviceDifferences),
         ...findDriftedFiles(marker, host.files, files)
             .filter((path) => situation.values?.keptFiles.includes(path) !== true)
-            .map((path) => `file ${path} differs from the program`),
+            .map((path): Drift => ({ kind: "file", subject: path })),
     ];
     const isSettled = marker?.operation === undefined && marker?.token === situation.state.token;
     const unapplied = isSettled ? findUnappliedSettings(host, situation).map(unappliedInputDrift) : [];
     const processes = processDrift(host);
-    const drift = [
-        ...unfinishedUpdateDrift(situation, marker?.operation),
-        ...differences.map(otherDrift),
-        ...unapplied,
-        ...processes,
-    ];
+    const drift = [...unfinishedUpdateDrift(situation, marker?.operation), ...differences, ...unapplied, ...processes];
     // A process may have only just started.
     if (drift.length === 0) return NO_REPAIR;
     return { ...NO_REPAIR, drift, action: "adopt", shouldRecheck: processes.length > 0 };
@@ -162,7 +157,7 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
 
 function planValueRepair({ values }: RepairSituation, scenario: Scenario): Repair {
     if (values === undefined || !isInstalledInThisCluster(scenario)) return NO_REPAIR;
-    const drift = values.restored.map(otherDrift);
+    const drift = values.restored;
     return { ...reportOnly(values.reported), drift, action: drift.length === 0 ? "nothing" : "adopt", values };
 }
 
@@ -171,7 +166,7 @@ function planPendingSettings(situation: RepairSituation): Repair {
     const { host, cluster, nodeName } = situation;
     const names = listSettingsToLoad(findNodeOfHost(host, cluster, nodeName), situation, k0sUnitOf(host)?.args ?? []);
     if (names.length === 0 || situation.keepsRunning === true) return NO_REPAIR;
-    const drift = [otherDrift(`k0s must restart to load ${shortList(names)}`)];
+    const drift: Drift[] = [{ kind: "settings-to-load", subject: shortList(names) }];
     return { ...NO_REPAIR, drift, action: "adopt", loadsSettings: true };
 }
 
@@ -300,7 +295,7 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     if (isCutOffFromApi(situation, scenario, server.host)) reason ??= "is not a healthy controller";
     if (needsRedirectBeforeRemoval(situation, server.host)) reason ??= "this run removes";
     if (reason === undefined) return repair;
-    const drift = [otherDrift(`its kubelet uses the API server ${apiServer}, which ${reason}`), ...repair.drift];
+    const drift: Drift[] = [{ kind: "stale-api-server", subject: apiServer, reason }, ...repair.drift];
     return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
 }
 

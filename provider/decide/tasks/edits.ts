@@ -1,5 +1,5 @@
 /** An update treats a new label like one that was deleted by hand. The preview must tell the two apart. */
-import type { Drift } from "../../model/drift";
+import { type Drift, includesDrift } from "../../model/drift";
 import type { InputChanges } from "./changes";
 import type { Facts } from "./facts";
 import { decideRepair } from "./update";
@@ -17,5 +17,5 @@ export function separateEdits(
     if (edited.length === 0 || drift.length === 0) return { edited, drift };
     const inputs = { ...facts.inputs, ...Object.fromEntries(edited.map((name) => [name, previous[name]])) };
     const earlierDrift = decideRepair({ ...facts, inputs })?.drift ?? [];
-    return { edited, drift: drift.filter(({ message }) => earlierDrift.some((other) => other.message === message)) };
+    return { edited, drift: drift.filter((entry) => includesDrift(earlierDrift, entry)) };
 }

@@ -6,7 +6,8 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
-import { type Drift, driftOf, otherDrift, summarizeDrift } from "../../model/drift";
+import { type Drift, driftOf, otherDrift } from "../../model/drift";
+import { describeDrift, summarizeDrift } from "../../model/drift-sentences";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
@@ -16,7 +17,7 @@ import { directoriesToStore } from "../host/layout";
 import { differingSharedFlags } from "../host/shared-flags";
 import type { Repair } from "../repair/repair-plan";
 import { apiServerInUse } from "../api-access/stranded-workers";
-import { describeAbandonedUpgrade } from "../upgrade/abandoned-upgrade";
+import { abandonedUpgradeDrift } from "../upgrade/abandoned-upgrade";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { isMachineOfNode, isOtherMachine } from "../identity/identity";
 import { isErased } from "../identity/unclaimed-host";
@@ -71,8 +72,8 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
     const k0sVersion = host.status.state === "responding" ? host.status.version : outs.k0sVersion;
     // It also counts as drift if an upgrade left the controllers on different k0s versions, and the program's inputs
     // (`requested`) would not finish that upgrade.
-    const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
-    const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, otherDrift(upgradeDrift)];
+    const upgradeDrift = abandonedUpgradeDrift(cluster, requested, { ...facts, version: k0sVersion });
+    const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, upgradeDrift];
     const predictImpact = (): Impact | undefined =>
         decision.action === "rebuild" ? "erase" : predictRepairImpact(facts);
     return {
@@ -134,9 +135,9 @@ export function withDrift<T extends ObservedOutputs>(
     impact?: Impact,
 ): T {
     if (outs.status === "joining") return outs;
-    const drift = entries.map(({ kind, message }): Drift => ({
-        kind,
-        message: printable(message),
+    const drift = entries.map(({ impact: _, ...entry }): Drift => ({
+        ...entry,
+        stored: printable(describeDrift(entry)),
         ...(impact && { impact }),
     }));
     return { ...outs, status, state: drift.length === 0 ? "ready" : summarizeDrift(drift), drift };

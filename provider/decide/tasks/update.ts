@@ -6,7 +6,7 @@
 import { peerAddressesOf } from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { optionsOf } from "../../model/options/defaults";
-import type { Drift } from "../../model/drift";
+import { type Drift, includesDrift, isOperationDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { upgradeTarget } from "../../model/versions/upgrade";
@@ -155,7 +155,7 @@ function decideAnnouncedUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | 
     if (!permits(limit, impactOf(plan, facts.requested)))
         return { ...refuseUnannounced(whole.drift, impact), ...recheckOf(whole) };
     const postponed = whole.drift
-        .filter(({ message }) => plan.drift.every((repaired) => repaired.message !== message))
+        .filter((entry) => !includesDrift(plan.drift, entry))
         .map((entry) => ({ ...entry, impact }));
     return plan.kind === "update-in-place" && postponed.length > 0 ? { ...plan, postponed } : plan;
 }
@@ -173,7 +173,7 @@ export function predictRepairImpact(facts: Facts): Impact | undefined {
     if (plan.kind !== "update-in-place" || permits(impact, "restart")) return impact;
     // Only the host's files show whether such settings need a restart.
     const comparesFiles = plan.changes.settings !== undefined && plan.repair.action !== "start";
-    return comparesFiles || plan.drift.some(({ kind }) => kind !== "other") ? undefined : impact;
+    return comparesFiles || plan.drift.some(isOperationDrift) ? undefined : impact;
 }
 
 /** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */

@@ -1,4 +1,5 @@
 import { findMemberByAddress } from "../../model/addresses";
+import type { Drift } from "../../model/drift";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { compareVersions, isOlder } from "../../model/versions/k0s-version";
@@ -8,16 +9,16 @@ import { controllerVersions } from "./controller-versions";
 /**
  * Detects an upgrade that stopped halfway and that the Pulumi program no longer requests. For example, c1 was upgraded
  * to 1.36, c2 still runs 1.35, and the user has set `k0s.version` back to 1.35. No `pulumi up` will then upgrade c2.
- * Returns a message for the user, or undefined if there is no such upgrade.
+ * Returns undefined if there is no such upgrade.
  *
  * `peerAddress` and `version` describe this resource's controller. The version is passed separately because the value
  * in `cluster` may be out of date.
  */
-export function describeAbandonedUpgrade(
+export function abandonedUpgradeDrift(
     cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
     { peerAddress, version }: { readonly peerAddress: string; readonly version: string | undefined },
-): string | undefined {
+): Drift | undefined {
     // `cluster.upgrade` is set while an upgrade that pulumi-mke began is incomplete.
     if (inputs.role === "worker" || cluster.upgrade === undefined || version === undefined) return undefined;
     const ownMember = findMemberByAddress(cluster.members, peerAddress);
@@ -29,8 +30,5 @@ export function describeAbandonedUpgrade(
     const newest = versions.at(-1) ?? version;
     const target = upgradeTarget(inputs);
     if (versions.length === 1 || (target !== undefined && !isOlder(target, newest))) return undefined;
-    return (
-        `an unfinished upgrade left the controllers on k0s ${versions.join(" and ")}; ` +
-        `to finish it, set k0s.version to ${newest} with upgrade: "in-place"`
-    );
+    return { kind: "upgrade-abandoned", subject: versions.join(" and "), newest };
 }

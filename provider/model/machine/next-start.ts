@@ -1,17 +1,8 @@
-export const START_FAULTS = [
-    "unit-missing",
-    "unit-masked",
-    "unit-invalid",
-    "binary-missing",
-    "binary-mode",
-    "config-missing",
-    "config-invalid",
-    "file-missing",
-] as const;
+import type { Drift, StartFaultKind } from "../drift";
 
 /** `binary-mode`: the file is the binary that k0s runs, but is no longer executable. */
 export interface StartFault {
-    readonly kind: (typeof START_FAULTS)[number];
+    readonly kind: StartFaultKind;
     readonly path: string;
 }
 
@@ -34,7 +25,7 @@ export interface NextStartFacts {
 export interface StartProblem {
     readonly kind: StartFault["kind"] | "disabled" | "other-version" | "other-flags" | "join-state";
     /** Never contains a value of a flag or of k0s.yaml. */
-    readonly message: string;
+    readonly drift: Drift;
     readonly path?: string;
 }
 
@@ -49,8 +40,8 @@ export interface StartRepair {
 /** What a refresh has found in the files that the configuration refers to. */
 export interface FileFindings {
     readonly warning: string;
-    /** Each file with which the next start is certain to fail, and the sentence that reports it. */
-    readonly failures: readonly { readonly path: string; readonly what: string }[];
+    /** Each file with which the next start is certain to fail, and the drift that reports it. */
+    readonly failures: readonly { readonly path: string; readonly drift: Drift }[];
 }
 
 /** The version of the service's binary, unless it is `accepted`. An upgrade replaces the binary, and finishes or undoes that itself. */

@@ -34,18 +34,16 @@ export interface ValueChanges {
 }
 
 export interface ValueDrift extends ValueChanges {
-    /** A message for each value that an update restores. */
-    readonly restored: readonly string[];
-    readonly reported: readonly string[];
+    /** The values that an update restores. */
+    readonly restored: readonly Drift[];
+    readonly reported: readonly Drift[];
 }
 
 export type FieldSource = "k0s.yaml" | "the ClusterConfig object";
 
-/** The state stores this sentence, and `listDriftedFields` reads it back. Never reword it. */
-export function describeFieldDrift(name: string, source: FieldSource): string {
-    return `${name} in ${source} differs from the program`;
-}
-
+/** The drifted fields under `spec`, by their names in table.ts. */
 export function listDriftedFields(drift: readonly Drift[]): string[] {
-    return drift.flatMap(({ message }) => /^(spec\.\S+) in .+ differs from the program$/.exec(message)?.[1] ?? []);
+    return drift
+        .flatMap((entry) => (entry.kind === "field" || entry.kind === "cluster-field" ? entry.subject : []))
+        .filter((name) => /^spec\.\S+$/.test(name));
 }

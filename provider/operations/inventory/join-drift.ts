@@ -2,9 +2,10 @@
 import { checkOrWarn } from "../../basics/best-effort";
 import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
-import { describeUnstoredJoin, type Running, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
+import type { Running, UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { type Drift, carriedDrift } from "../../model/drift";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { parseOwner } from "../../model/program/owner";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import type { Session } from "../reconcile/session";
@@ -38,11 +39,7 @@ export async function claimUncheckedJoins(run: Run, olds: NodeOutputs): Promise<
     );
     if (olds.status !== "ready") return [];
     for (const create of creates) clustersByCreate.set(create, [...searched(create), olds.clusterId]);
-    return creates.map(({ host = "its host" }) =>
-        carriedDrift(
-            `the cluster has not been checked for the controller on ${host}, whose join was interrupted before Pulumi stored it`,
-        ),
-    );
+    return creates.map(({ host = "its host" }) => carriedDrift({ kind: "unchecked-join", subject: host }));
 }
 
 /** For a refresh, which does not see the program. Every refresh selects the same node, so that its result is stable. */
@@ -69,6 +66,7 @@ export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: 
         : [];
 }
 
-function driftOfJoin(join: UnstoredJoin): Drift {
-    return carriedDrift(`the cluster has ${describeUnstoredJoin(join)}`);
+function driftOfJoin({ kind, owner, host, nodeName }: UnstoredJoin): Drift {
+    const resource = JSON.stringify(parseOwner(owner).name);
+    return carriedDrift({ kind: "unstored-join", subject: nodeName, role: kind, host, resource });
 }

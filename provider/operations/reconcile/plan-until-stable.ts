@@ -8,7 +8,8 @@ import type { VerdictReport } from "../../decide/etcd/etcd-verdict";
 import { MATRIX } from "../../decide/tables/matrix";
 import type { Scenario } from "../../decide/tables/matrix-steps";
 import type { Facts, Plan } from "../../decide/tasks/facts";
-import { type Drift, summarizeDrift } from "../../model/drift";
+import type { Drift } from "../../model/drift";
+import { summarizeDrift } from "../../model/drift-sentences";
 import type { NodeInputs } from "../../model/inputs";
 
 /**
@@ -25,7 +26,7 @@ const RECENT_WAIT_MS = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
 export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
-    readonly reported?: readonly string[];
+    readonly reported?: readonly Drift[];
     readonly drift?: readonly Drift[];
     /** The reason for a refusal. */
     readonly what?: string;
@@ -80,7 +81,7 @@ export async function planUntilStable<P extends TransientStateReport>(
 function describeTransientState({ drift = [], reported = [], what, scenario, verdict }: TransientStateReport): string {
     if (what !== undefined) return what;
     if (drift.length > 0) return summarizeDrift(drift);
-    if (reported.length > 0) return reported.join("; ");
+    if (reported.length > 0) return summarizeDrift(reported);
     if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
     return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
 }

@@ -24,7 +24,7 @@ import type { InputChanges, UpdateWork } from "../../decide/tasks/changes";
 import { type Facts, isHostSilent, type Plan } from "../../decide/tasks/facts";
 import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
-import { summarizeDrift } from "../../model/drift";
+import { describeDrift, summarizeDrift } from "../../model/drift-sentences";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode } from "../../model/outputs";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
@@ -146,7 +146,7 @@ export function repairTask(
             // The plan is "store". A controller's resource options, such as `protect`, are recorded in the cluster,
             // which works without the host.
             await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
-            const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT.message;
+            const reason = round.facts.unreachableReason ?? describeDrift(UNREACHABLE_DRIFT);
             round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
             const outputs = withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]);
             return applied({ ...outputs, origin: undefined });

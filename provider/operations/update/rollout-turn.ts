@@ -17,7 +17,7 @@ import { causesDisruption, withoutRepairs } from "../../decide/rollout/change-se
 import { isNodeWorking } from "../../decide/repair/repair-plan";
 import { findTurnObstacles, type RefusedObstacle } from "../../decide/health/obstacles";
 import { describeRolloutStop, findNodesToVerify } from "../../decide/rollout/rollout-blockers";
-import { describeAbandonedUpgrade } from "../../decide/upgrade/abandoned-upgrade";
+import { abandonedUpgradeDrift } from "../../decide/upgrade/abandoned-upgrade";
 import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/health/cluster-health";
 import { unavailableLimitFor } from "../../decide/rollout/pool";
 import { isHealthyBaseline } from "../../decide/health/system-pods";
@@ -25,7 +25,8 @@ import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import { DEFAULT_POOL, poolOf } from "../../model/options/defaults";
-import { driftOf, otherDrift } from "../../model/drift";
+import { type Drift, driftOf, includesDrift, uniqueDrift } from "../../model/drift";
+import { describeDrift } from "../../model/drift-sentences";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
@@ -195,13 +196,13 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
 async function recheckFileDrift(
     operation: HostOperation,
     plan: NodeUpdate,
-    stored: readonly string[],
-): Promise<string[]> {
+    stored: readonly Drift[],
+): Promise<Drift[]> {
     if (stored.length === 0) return [];
     // After an update that wrote nothing on the host, the first probe is still current.
     const mayHaveChanged = plan.sequence.length > 0 || (plan.repair.nextStart?.repairs.length ?? 0) > 0;
     const hostFacts = (mayHaveChanged ? await bestEffort(reprobe(operation)) : undefined) ?? operation.hostFacts;
-    return (await inspectStartFiles({ ...operation, hostFacts })).filter((message) => stored.includes(message));
+    return (await inspectStartFiles({ ...operation, hostFacts })).filter((entry) => includesDrift(stored, entry));
 }
 
 /**
@@ -234,21 +235,21 @@ function reportUnfinishedWork(
 ): ObservedOutputs {
     // An upgrade is "abandoned" if the controllers run different versions and the program will not finish upgrading.
     const node = { ...operation, version: observed.k0sVersion };
-    const abandonedUpgrade = describeAbandonedUpgrade(facts.cluster, facts.requested, node);
+    const abandonedUpgrade = abandonedUpgradeDrift(facts.cluster, facts.requested, node);
     // The other controllers' maintenance finishes an upgrade that a package has begun.
     const isMaintained = plan.maintenance !== undefined && plan.maintenance.nextStep !== "nothing";
-    const drift = abandonedUpgrade === undefined || isMaintained ? [] : [otherDrift(abandonedUpgrade)];
+    const drift = abandonedUpgrade === undefined || isMaintained ? [] : [abandonedUpgrade];
     // An update that neither restarts k0s nor applies settings, such as that of a label, leaves a failing process as it is.
     const keepsProcesses = isNodeWorking(plan.repair) && !causesDisruption(plan.sequence, "restart");
     if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
-    for (const { message } of drift) operation.log.warn(message);
+    for (const entry of drift) operation.log.warn(describeDrift(entry));
     if (plan.postponed !== undefined) operation.log.warn(postponedWarning(plan.postponed));
     drift.push(...(plan.postponed ?? []));
     if (plan.staysInMaintenance) drift.push(driftOf("maintenance-interrupted"));
     // The probe after the update has checked the next start again.
-    const outdated = plan.repair.nextStart?.problems.map(({ message }) => message) ?? [];
-    const remaining = (plan.repair.reported ?? []).filter((message) => !outdated.includes(message));
-    const reported = [...new Set([...remaining, ...(observed.reported ?? [])])];
+    const outdated = plan.repair.nextStart?.problems.map((problem) => problem.drift) ?? [];
+    const remaining = (plan.repair.reported ?? []).filter((entry) => !includesDrift(outdated, entry));
+    const reported = uniqueDrift([...remaining, ...(observed.reported ?? [])]);
     return drift.reduce(withAddedDrift, { ...observed, ...(reported.length > 0 && { reported }) });
 }
 

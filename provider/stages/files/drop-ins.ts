@@ -137,7 +137,7 @@ export async function inspectDropIns(
     if (problems.length === 0) return undefined;
     const failures = problems
         .filter(({ isCertain }) => isCertain)
-        .map(({ path }) => ({ path, what: `k0s would reject the containerd drop-in ${path}` }));
+        .map(({ path }) => ({ path, drift: { kind: "drop-in-invalid", subject: path } as const }));
     return { warning: describeProblems(problems), failures };
 }
 

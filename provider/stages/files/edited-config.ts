@@ -3,9 +3,9 @@ import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
 import { namesConfig, type RuntimeConfig, tryReadYaml } from "../../cluster/config-files";
 import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
-import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { FileFindings } from "../../model/machine/next-start";
+import { describeDrift } from "../../model/drift-sentences";
 import { ALLOW_SETTINGS_ENV, isBelowAny } from "../../model/settings/table";
 import type { HostOperation } from "../operation";
 import { hostRefusal } from "../refusal";
@@ -21,7 +21,7 @@ export async function inspectEditedConfig(
     if (names.length === 0) return undefined;
     return {
         warning: `${path} was edited, and the next start of k0s may break the cluster. Restore ${names.join(", ")} from ${RUNTIME_CONFIG}`,
-        failures: names.map((name) => ({ path, what: describeEdit(name) })),
+        failures: names.map((name) => ({ path, drift: { kind: "edited-field", subject: name } })),
     };
 }
 
@@ -42,7 +42,7 @@ export async function requireNoFixedEdit(
 }
 
 function describeEdit(name: string): string {
-    return `${name} in k0s.yaml differs from the running k0s`;
+    return describeDrift({ kind: "edited-field", subject: name });
 }
 
 async function listFixedEdits(
@@ -72,6 +72,6 @@ export async function inspectDefaultConfig(
     if (spec?.k0sVars?.StartupConfigPath !== CONFIG_PATH || !wasLoadedFromFile(spec.nodeConfig)) return undefined;
     return {
         warning: `${CONFIG_PATH} was deleted, so k0s would start with its defaults. Restore it from ${RUNTIME_CONFIG}`,
-        failures: [{ path: CONFIG_PATH, what: describeFault({ kind: "config-missing", path: CONFIG_PATH }) }],
+        failures: [{ path: CONFIG_PATH, drift: { kind: "config-missing", subject: CONFIG_PATH } }],
     };
 }

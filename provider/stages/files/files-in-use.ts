@@ -140,7 +140,7 @@ export async function inspectConfigFiles(
 }
 
 function toFailure({ path, from }: Reference): FileFindings["failures"][number] {
-    return { path, what: `${path} is missing, and ${from} refers to it` };
+    return { path, drift: { kind: "reference-missing", subject: path, setting: from } };
 }
 
 /** The files that the node's worker profile names in `config`. `flags`: those of k0s, by default the current ones. */

@@ -1,4 +1,5 @@
 import { checkOrWarn } from "../../basics/best-effort";
+import type { Drift } from "../../model/drift";
 import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 import { inspectDropIns } from "./drop-ins";
@@ -8,8 +9,8 @@ import { inspectConfigFiles, inspectProfileFiles, type RunningNode } from "./fil
 /** Warns of problems in the files that k0s reads at its start. Returns those that only an administrator can repair. */
 export async function inspectStartFiles(
     node: RunningNode & Pick<HostOperation, "inputs" | "cluster" | "log">,
-): Promise<string[]> {
-    const reported: string[] = [];
+): Promise<Drift[]> {
+    const reported: Drift[] = [];
     for (const inspect of [
         inspectEditedConfig,
         inspectDefaultConfig,
@@ -23,7 +24,7 @@ export async function inspectStartFiles(
         if (warning !== undefined) node.log.warn(warning);
         // A file that pulumi-mke wrote is compared with `files`, and an update restores it.
         const foreign = failures.filter(({ path }) => node.hostFacts.marker?.files?.[path] === undefined);
-        reported.push(...foreign.map(({ what }) => what));
+        reported.push(...foreign.map(({ drift }) => drift));
     }
     return reported;
 }

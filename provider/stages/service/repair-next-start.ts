@@ -13,6 +13,7 @@ import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { findLostSettings, withoutPendingFields, withoutRiskyFields } from "../../decide/repair/repair-next-start";
 import { joinFlagValues, splitFlag } from "../../model/machine/flags";
+import { describeDrift } from "../../model/drift-sentences";
 import type { NodeInputs } from "../../model/inputs";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
 import { objectOrEmpty } from "../../model/raw-object";
@@ -57,7 +58,7 @@ export const repairNextStart = onlyIf(
                 await operation.heldLock.assertHeld();
                 await restore(operation, request, problem.path ?? "", deadline).catch((error: unknown) => {
                     if (!(error instanceof CommandError || error instanceof RefusedError)) throw error;
-                    operation.log.warn(`${problem.message}; the repair failed: ${reasonOf(error)}`);
+                    operation.log.warn(`${describeDrift(problem.drift)}; the repair failed: ${reasonOf(error)}`);
                     outcome = "incomplete";
                 });
             }

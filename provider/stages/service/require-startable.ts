@@ -1,7 +1,9 @@
 import { checkOrWarn } from "../../basics/best-effort";
 import { isPackageUpgrade, knownVersionsOf, versionsOfResumedJoin } from "../../decide/host/known-versions";
 import { findStartProblems, preventsStart } from "../../decide/host/next-start";
-import { START_FAULTS, type StartProblem } from "../../model/machine/next-start";
+import type { StartProblem } from "../../model/machine/next-start";
+import { START_FAULTS } from "../../model/drift";
+import { summarizeDrift } from "../../model/drift-sentences";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { hostRefusal } from "../refusal";
 import { reprobe } from "../reprobe";
@@ -32,7 +34,7 @@ export function requireStartable(node: Node, { knownVersions, resolved = [] }: S
         : "Repair that on the host";
     throw hostRefusal(node, {
         stage: "checking the next start of k0s",
-        what: `k0s would not come back as it was: ${problems.map(({ message }) => message).join("; ")}`,
+        what: `k0s would not come back as it was: ${summarizeDrift(problems.map(({ drift }) => drift))}`,
         advice: `${advice}, then run \`pulumi up\` again.`,
         topic: "broken-installation",
     });

@@ -9,6 +9,7 @@ import {
 import { mergeUnitArgs } from "../../../provider/decide/host/unit-flags";
 import { planNodeRepair } from "../../../provider/decide/repair/repair";
 import type { HostMarker } from "../../../provider/model/host";
+import { describeDrift } from "../../../provider/model/drift-sentences";
 import { marker, record, unit } from "../build";
 import { situation, w1 } from "../repair-situation";
 
@@ -102,7 +103,7 @@ describe("flags that were manually removed from a service", () => {
                 ...(found !== undefined && { environment: found }),
             };
             return planNodeRepair({ ...situation("w1", host, {}), environment: { ...wanted } }).drift.map(
-                ({ message }) => message,
+                describeDrift,
             );
         };
         const isOther = ["the environment of the k0s service differs from the program"];
@@ -116,9 +117,6 @@ describe("flags that were manually removed from a service", () => {
     it("are reported as drift without their values", () => {
         const host = { ...w1, marker: noted(), units: { ...w1.units, worker: unit(without("--profile")) } };
         const { drift, action } = planNodeRepair({ ...situation("w1", host, {}), installFlags: PROGRAM });
-        assert.deepEqual(
-            [drift, action],
-            [[{ kind: "other", message: "flag --profile of the k0s service differs from the program" }], "adopt"],
-        );
+        assert.deepEqual([drift, action], [[{ kind: "flag", subject: "--profile" }], "adopt"]);
     });
 });

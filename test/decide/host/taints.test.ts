@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { describeDrift } from "../../../provider/model/drift-sentences";
 import { describe, it } from "mocha";
 import { TAINTS_ANNOTATION } from "../../../provider/decide/host/names";
 import { parseTaint, taintDrift, planTaintsChange } from "../../../provider/decide/host/taints";
@@ -101,10 +102,13 @@ describe("the taints of a Node", () => {
     it("drift only if a managed taint is missing or has another value", () => {
         const annotations = { [TAINTS_ANNOTATION]: "a:NoSchedule,b:NoSchedule" };
         const w1 = node("w1", { annotations, taints: ["a=9:NoSchedule", THEIRS].map(parseTaint) });
-        assert.deepEqual(taintDrift(w1, ["a=1:NoSchedule", "b:NoSchedule", "never-set:NoSchedule"]), [
-            "taint a:NoSchedule of Node w1 differs from the program",
-            "taint b:NoSchedule of Node w1 differs from the program",
-        ]);
+        assert.deepEqual(
+            taintDrift(w1, ["a=1:NoSchedule", "b:NoSchedule", "never-set:NoSchedule"]).map(describeDrift),
+            [
+                "taint a:NoSchedule of Node w1 differs from the program",
+                "taint b:NoSchedule of Node w1 differs from the program",
+            ],
+        );
         assert.deepEqual(taintDrift(node("w1"), ["a:NoSchedule"]), []);
         assert.deepEqual(taintDrift(undefined, ["a:NoSchedule"]), []);
     });

@@ -60,7 +60,7 @@ describe("repair after an interrupted operation", () => {
     it("abandons a removal that has changed nothing yet", () => {
         const repair = planNodeRepair(situation("c3", marked(c3, "remove"), {}));
         assert.deepEqual(repair.drift, [
-            { kind: "other", message: "an earlier operation on this node (remove) was interrupted" },
+            { kind: "other", text: "an earlier operation on this node (remove) was interrupted" },
         ]);
         assert.equal(repair.action, "adopt");
     });

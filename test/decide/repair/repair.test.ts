@@ -4,6 +4,7 @@ import { type RepairSituation, planNodeRepair } from "../../../provider/decide/r
 import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
 import { findChangedNodeName } from "../../../provider/decide/identity/renamed-host";
 import type { Drift } from "../../../provider/model/drift";
+import { describeDrift } from "../../../provider/model/drift-sentences";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../../../provider/decide/host/names";
@@ -25,7 +26,7 @@ import {
 import { annotated, c3, others, situation, w1 } from "../repair-situation";
 import { findEffects, recordsOf } from "../../../provider/effects";
 
-const messagesOf = (drift: readonly Drift[]) => drift.map(({ message }) => message);
+const messagesOf = (drift: readonly Drift[]) => drift.map(describeDrift);
 
 const noData = { ...stopped(c3), data: { ...NO_DATA, pki: true } };
 const starting = { state: "unresponsive", reason: "" } as const;
@@ -187,7 +188,7 @@ describe("repair", () => {
         const repair = planNodeRepair({ ...situation("c3", c3, {}), targetEtcd });
         assert.equal(repair.action, "fail");
         assert.equal(repair.topic, "second-cluster");
-        assert.equal(repair.drift[0]?.message, "the host's etcd belongs to a separate cluster");
+        assert.equal(messagesOf(repair.drift)[0], "the host's etcd belongs to a separate cluster");
     });
 
     it("never starts a controller that etcd does not list", () => {
@@ -235,7 +236,7 @@ describe("repair", () => {
         };
         const found = stranded("https://10.0.0.99:6443");
         assert.deepEqual([found.action, found.staleApiServer], ["start", { host: "10.0.0.99", port: 6443 }]);
-        assert.match(found.drift[0]?.message ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
+        assert.match(messagesOf(found.drift)[0] ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
         // A controller that is there; a balancer in front of them.
         const others = [
             stranded(`https://${address("c3")}:6443`),
@@ -254,7 +255,7 @@ describe("repair", () => {
             for (const age of [1000, 90_000]) {
                 const { action, drift, topic, shouldRecheck, advice } = renamed(w1, notReady("w1", NOW - age));
                 assert.deepEqual(
-                    [action, topic, shouldRecheck, drift[0]?.message],
+                    [action, topic, shouldRecheck, messagesOf(drift)[0]],
                     ["fail", "renamed-machine", false, WORDS("w1")],
                 );
                 assert.match(
@@ -269,7 +270,7 @@ describe("repair", () => {
             const left = { ...c3, marker: marker("c3", "controller", { operation }) };
             assert.equal(renamed(left, notReady("c3", NOW - 1000), "c3").topic, "renamed-machine");
             const controller = renamed(c3, notReady("c3", NOW - 90_000), "c3");
-            assert.deepEqual([controller.drift[0]?.message, controller.topic], [WORDS("c3"), "renamed-machine"]);
+            assert.deepEqual([messagesOf(controller.drift)[0], controller.topic], [WORDS("c3"), "renamed-machine"]);
             assert.match(controller.advice ?? "", /restart k0scontroller/);
         });
 

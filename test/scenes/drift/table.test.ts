@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import { reportedSentence } from "../../../provider/model/drift";
+import { reportedSentence } from "../../../provider/model/drift-sentences";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { root } from "../../world/support/root";

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { driftOf } from "../../../provider/model/drift";
+import { describeDrift } from "../../../provider/model/drift-sentences";
 import { isRestart } from "../../world/support/upgrade";
 import { describeEngine } from "../e2e/scene";
 
@@ -20,7 +21,7 @@ describeEngine("a failed update", (start) => {
         const bad = program([], ["w1"], { restartTriggers: ["2027"], timeouts: { ready: 3 } });
         await assert.rejects(engine.up(bad), /waiting for kubelet/);
         sim.onEvent(undefined);
-        assert.deepEqual((await engine.outputsOf("w1")).drift, [driftOf("update-failed").message]);
+        assert.deepEqual((await engine.outputsOf("w1")).drift, [describeDrift(driftOf("update-failed"))]);
         await engine.refresh();
         assert.doesNotMatch(await engine.stateFiles(), /planted-secret/);
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { MaintenanceArgs } from "pulumi-mke";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE } from "../../../provider/lock";
 import { driftOf } from "../../../provider/model/drift";
+import { describeDrift } from "../../../provider/model/drift-sentences";
 import { MAINTENANCE_ANNOTATION } from "../../../provider/model/rollout/maintenance";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
@@ -151,10 +152,10 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             const drift = () => fleet.outputsOf(`pool-n${failed.slice(1)}`)["drift"] as string[];
             assert.deepEqual(
                 [others, rebooted(fleet), drift()],
-                [[], [], [driftOf("maintenance-interrupted").message]],
+                [[], [], [describeDrift(driftOf("maintenance-interrupted"))]],
             );
             await fleet.stack.refresh();
-            assert.ok(drift().includes(driftOf("maintenance-interrupted").message));
+            assert.ok(drift().includes(describeDrift(driftOf("maintenance-interrupted"))));
 
             const other = WORKERS.find((name) => name !== failed) ?? "";
             await fleet.up(onWorkers(), { targets: [`pool-n${other.slice(1)}`] });
@@ -182,7 +183,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             assert.match(await fleet.tryUp(everywhere({ rebootTimeout: 120 })), /maintenance\.rebootTimeout/);
             assert.deepEqual(
                 [rebooted(fleet), fleet.outputsOf("cp-n1")["drift"]],
-                [["c1"], [driftOf("maintenance-interrupted").message]],
+                [["c1"], [describeDrift(driftOf("maintenance-interrupted"))]],
             );
             c1.powerOn();
             await fleet.converge(everywhere());

@@ -1,7 +1,7 @@
 /** The invariant of every simulated command: each disruption was announced, each stored drift printed, and no refresh failed. */
 import assert from "node:assert/strict";
-import { isClusterDrift } from "../../../provider/model/cluster-drift";
-import { parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift";
+import { type Drift, isClusterDrift } from "../../../provider/model/drift";
+import { describeDrift, parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift-sentences";
 import type { SimEvent } from "../sim";
 import type { SimWorld } from "../sim/model/world";
 import type { Command } from "./command";
@@ -71,13 +71,14 @@ function failedRefreshes({ failures }: Command): string[] {
 function unprintedDrift({ seenOutputs, announcements: { lines } }: Command): string[] {
     const warnings = lines.filter((line) => line.includes("warning: "));
     return seenOutputs.flatMap(([name, outs]) => {
-        const isMissingFrom = (printed: readonly string[], message: string): boolean =>
+        const isMissingFrom = (printed: readonly string[], entry: Drift): boolean =>
             !printed.some(
-                (line) => line.includes(message) && (line.startsWith(`${name}: `) || isClusterDrift(message)),
+                (line) =>
+                    line.includes(describeDrift(entry)) && (line.startsWith(`${name}: `) || isClusterDrift(entry)),
             );
         return [
-            ...parseStoredDrift(outs).flatMap(({ message }) => (isMissingFrom(lines, message) ? message : [])),
-            ...parseReportedDrift(outs).filter((message) => isMissingFrom(warnings, message)),
-        ].map((message) => `unprinted drift of ${name}: ${message}`);
+            ...parseStoredDrift(outs).filter((entry) => isMissingFrom(lines, entry)),
+            ...parseReportedDrift(outs).filter((entry) => isMissingFrom(warnings, entry)),
+        ].map((entry) => `unprinted drift of ${name}: ${describeDrift(entry)}`);
     });
 }

@@ -1,6 +1,6 @@
 /** The check that ends every scene. */
 import assert from "node:assert/strict";
-import { reportedSentence } from "../../../provider/model/drift";
+import { reportedSentence } from "../../../provider/model/drift-sentences";
 import { asArray } from "../../../provider/model/raw-object";
 import { differences } from "./convergence";
 import type { Scene } from "./scene";

@@ -1,5 +1,6 @@
 /** Simulates the Pulumi engine: the same provider calls in the same order, and the state that the engine stores. */
-import { parseStoredDrift } from "../../../provider/model/drift";
+import { includesDrift } from "../../../provider/model/drift";
+import { parseStoredDrift } from "../../../provider/model/drift-sentences";
 import { nodeKindOf } from "../../../provider/model/inputs";
 import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import { withField } from "../../../provider/model/settings/config-fields";
@@ -68,7 +69,8 @@ export class Stack {
         /** The stack reaches all hosts through this bastion. */
         readonly bastion: Bastion,
         /** The bugs to plant in the stack's provider. */
-        private readonly patches: readonly Patch[],
+        /** Each command loads the provider again, with the patches that are set then. */
+        public patches: readonly Patch[],
     ) {}
 
     /** From now on, independent calls come in a random order that the seed selects, not in that of the program. */
@@ -431,6 +433,6 @@ function withUnknownInputs(program: Program, { unknownInputs = {} }: UpOptions):
 
 /** The note that an update was deferred does not count as drift of the node. */
 function hasNewDrift(before: RawObject = {}, after: RawObject = {}): boolean {
-    const known = parseStoredDrift(before).map(({ message }) => message);
-    return parseStoredDrift(after).some(({ kind, message }) => kind !== "update-deferred" && !known.includes(message));
+    const known = parseStoredDrift(before);
+    return parseStoredDrift(after).some((entry) => entry.kind !== "update-deferred" && !includesDrift(known, entry));
 }
