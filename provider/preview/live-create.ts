@@ -38,6 +38,7 @@ import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import { withWipedNodes } from "../operations/reconcile/wiped-nodes";
 import type { NodeOutputs } from "../state/outputs";
+import { withSurgeLimit } from "../run/current-settings";
 import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
@@ -60,7 +61,7 @@ export async function checkCreate(
     const { run, earlierSteps } = check;
     // `withSurgeLimit` raises the default `cluster.maxControllers`, so that new controllers can join before old ones
     // leave.
-    const inputs = withPreviewTimeouts(run.program.withSurgeLimit(declaredInputs));
+    const inputs = withPreviewTimeouts(withSurgeLimit(run.program, declaredInputs));
     const noClusterReason = earlierSteps.mayBootstrap() ? "its cluster is not bootstrapped yet" : undefined;
     try {
         if (inputs.cluster.controllers.length === 0) {
@@ -230,7 +231,7 @@ export async function checkCreateAfterReset(
         await checkHostOnly(check, declaredInputs, "it depends on the reset of the host", { willBeReset: true });
         return false;
     }
-    const inputs = withPreviewTimeouts(run.program.withSurgeLimit(declaredInputs));
+    const inputs = withPreviewTimeouts(withSurgeLimit(run.program, declaredInputs));
     const forecastContext = {
         earlierSteps: earlierSteps.summarizeBefore(old.clusterId).unpredictedResources,
         // Changed `triggers` may mean a new machine. The current machine's problems then do not fail the preview.

@@ -23,6 +23,7 @@ import { nodeKindOf, type NodeKind } from "../model/inputs";
 import type { NodeIntent } from "../model/program/intent";
 import { parseOwner } from "../model/program/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
+import { explicitDrain } from "../run/current-settings";
 import { resourceKeyOf, parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type ExplainChange, isStateOnlyChange } from "../state/diff";
@@ -127,7 +128,7 @@ class ChangeReview {
     private warnOfWaiver(inputs: RawObject): void {
         const warning = describeWaiver(inputs);
         if (this.hasWarnedOfWaiver || warning === undefined) return;
-        if (this.run.program.explicitDrain(inputs as unknown as NodeOutputs)?.["onFailure"] !== "continue") return;
+        if (explicitDrain(this.run.program, inputs as unknown as NodeOutputs)?.["onFailure"] !== "continue") return;
         this.hasWarnedOfWaiver = true;
         logOf(inputs).warn(`\`drain.onFailure: "continue"\` ${warning}`);
     }

@@ -6,6 +6,7 @@ import { isMissing, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { FinishedChange } from "../model/settings/restore-point";
 import type { WithdrawalReceipts } from "../model/membership/withdrawal";
 import { type Declaration, removalSettings } from "../decide/removal/removal-settings";
+import { explicitDrain } from "./current-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
 import { KnownJoinTokens } from "./join-tokens";
@@ -149,7 +150,7 @@ export class Run {
         const node = { ...inputs, ...state } as NodeOutputs;
         // A dropped pool may have borrowed a longer timeout from other nodes, which must not cut its grace periods short.
         const isStored = [inputs, node].every(({ drain }) => drain.timeout !== DEFAULT_DRAIN_SECONDS);
-        return isStored || !isMissing(this.program.explicitDrain(node)?.["timeout"]);
+        return isStored || !isMissing(explicitDrain(this.program, node)?.["timeout"]);
     }
 
     clusterOf(clusterId: string | undefined): ClusterMemory {

@@ -43,7 +43,7 @@ export async function warnIfOverMaxControllers(
 function hostsJoiningBeforeRemovals({ run: { program }, inputs, cluster }: Session): string[] {
     const component = program.componentOf(inputs);
     // A control plane component lists its hosts. `joinsFirst` means that all its joins precede its first removal.
-    if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
+    if (component !== undefined) return component.joinsFirst ? program.components.hostsInRun(component) : [];
     // This controller is a standalone resource, so use the controller replacements that Pulumi has planned in this run.
     const replacements = program.replacements.listConcurrent(inputs, cluster.helperControllerFacts.clusterId);
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);

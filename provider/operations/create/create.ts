@@ -8,6 +8,7 @@ import { withUnlimitedDials } from "../../inputs/machine-defaults";
 import type { BootstrapTicket } from "../../model/membership/bootstrap";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
+import { withSurgeLimit } from "../../run/current-settings";
 import { resourceKeyOf } from "../../run/program";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
@@ -38,7 +39,7 @@ export async function create(
     pendingToken?: string,
 ): Promise<{ id: string; outs: NodeOutputs }> {
     // In a replacement, new controllers join before old ones leave, so raise the default `cluster.maxControllers`.
-    const surgeInputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
+    const surgeInputs = withSurgeLimit(run.program, expandControllers(checkedInputs));
     const inputs = run.awaitedMachines.has(resourceKeyOf(surgeInputs)) ? withUnlimitedDials(surgeInputs) : surgeInputs;
     // A worker must not be newer than any API server, so replaced controllers of an older version leave first.
     await retireOldControllers(run, surgeInputs);

@@ -13,6 +13,7 @@ import { expandControllers } from "../../inputs/controllers";
 import { poolOf } from "../../model/options/defaults";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import { resolveMaxUnavailable } from "../../model/rollout/pool";
+import { withSurgeLimit } from "../../run/current-settings";
 import type { ReplacementTurn } from "../../run/replacement-turns";
 import type { Run } from "../../run/run";
 import type { NodeOutputs } from "../../state/outputs";
@@ -31,7 +32,7 @@ export async function prepareReplacement(run: Run, oldState: NodeOutputs): Promi
     const turn = await checkAndPlanTurn(run, oldState);
     // Waiting in the queue can fail too, because a failed replacement stops the queue. So wait here already, provided
     // that Pulumi has called `check` for every node of the control plane or pool. Otherwise only `delete` waits.
-    if (turn?.limit !== undefined && run.program.isComponentFullyChecked(oldState))
+    if (turn?.limit !== undefined && run.program.components.isFullyChecked(oldState))
         await run.replacementTurns.waitForAdmission(turn);
     // Another operation's failure in this run can make `delete` refuse to remove a healthy node. `checkRunGuards` makes
     // that decision, so after a failure it is called here too.
@@ -70,7 +71,7 @@ function checkAndPlanTurn(run: Run, oldState: NodeOutputs): Promise<ReplacementT
     const successorInputs = run.program.findDeleteBeforeReplace(oldState)?.successor;
     if (successorInputs === undefined) return undefined;
     // `withSurgeLimit` raises the default `cluster.maxControllers` during a replacement.
-    const successor = run.program.withSurgeLimit(expandControllers(successorInputs as unknown as StoredInputs));
+    const successor = withSurgeLimit(run.program, expandControllers(successorInputs as unknown as StoredInputs));
     return run.replacementTurns.checkOnce(successor, async () => {
         const node = newNode(run, run.removalInputs(oldState), oldState);
         // A node is in service if its Node is Ready and its etcd member, if any, is healthy.

@@ -29,6 +29,7 @@ import {
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { recoveryCommand } from "../../model/program/preview-mode";
 import { removeLastController } from "../../pipelines/destroy-cluster";
+import { sharedHooks } from "../../run/current-settings";
 import { withCredentials } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
@@ -154,7 +155,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             const jointDelete = memberId === undefined ? undefined : { memberId, listFellows };
             await removeNode(
                 { ...round, plan },
-                { handover, jointDelete, currentHooks: run.program.sharedHooks(state) },
+                { handover, jointDelete, currentHooks: sharedHooks(run.program, state) },
             ).catch((error: unknown) => {
                 throw withPartialDestroyAdvice(error, handover);
             });

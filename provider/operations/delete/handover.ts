@@ -12,6 +12,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
 import { asKnownString, type RawObject } from "../../model/raw-object";
+import { explicitDrain } from "../../run/current-settings";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { pollNotReady } from "../../stages/node/delete-node";
@@ -49,7 +50,7 @@ export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, pla
         }),
         ...conditionOf(facts, plan),
         // Undefined only if the program declares neither the node's resource nor its component.
-        isStillDeclared: run.program.explicitDrain(state) !== undefined,
+        isStillDeclared: explicitDrain(run.program, state) !== undefined,
     };
 }
 

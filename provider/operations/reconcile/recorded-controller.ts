@@ -6,6 +6,7 @@ import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { completeInputs } from "../../inputs/check";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
+import { sharedHooks } from "../../run/current-settings";
 import type { Run } from "../../run/run";
 import { hasHook } from "../../stages/hooks";
 import type { HostContext } from "../../stages/operation";
@@ -28,10 +29,10 @@ export async function openController(session: Session, controller: RecordedNode)
 
 /** Lets an edit of the program correct a stored hook that fails. */
 function withCurrentHooks({ run, inputs }: Session, context: HostContext, stored: NodeOutputs): HostContext {
-    const sharedHooks = run.program.sharedHooks(stored);
-    if (stored.host !== inputs.host) return { ...context, currentHooks: sharedHooks };
+    const componentHooks = sharedHooks(run.program, stored);
+    if (stored.host !== inputs.host) return { ...context, currentHooks: componentHooks };
     // A delete's own inputs are the stored ones.
-    const currentHooks = isDeepStrictEqual(inputs.hooks, context.inputs.hooks) ? sharedHooks : inputs.hooks;
+    const currentHooks = isDeepStrictEqual(inputs.hooks, context.inputs.hooks) ? componentHooks : inputs.hooks;
     return { ...context, inputs: { ...context.inputs, timeouts: inputs.timeouts }, currentHooks };
 }
 
@@ -42,7 +43,7 @@ function withCurrentHooks({ run, inputs }: Session, context: HostContext, stored
 function inferInputs({ run, inputs, cluster }: Session, controller: RecordedNode): NodeInputs {
     const { host, owner, lifecycle } = controller;
     const isOwnHost = host === inputs.host;
-    const hooks = isOwnHost ? inputs.hooks : run.program.findComponent(lifecycle?.component)?.settings["hooks"];
+    const hooks = isOwnHost ? inputs.hooks : run.program.components.find(lifecycle?.component)?.settings["hooks"];
     const inferred = siblingInputs(run, inputs, cluster.helperControllerFacts.clusterId, { host, owner, hooks });
     if (!hasHook({ inputs: inferred }, "afterStart") && !isOwnHost)
         throw refusal(controller, "its hooks are not known");

@@ -46,7 +46,7 @@ export function replacementContextOf(
             component: {
                 ...component,
                 mayRemoveUnreachable: permitsDeadRemoval(component.settings),
-                hostsInRun: program.hostsInRun(component),
+                hostsInRun: program.components.hostsInRun(component),
             },
         }),
         // The old nodes that Pulumi replaces in this run. Each has its own `onUnreachable` setting.

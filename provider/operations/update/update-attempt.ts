@@ -12,6 +12,7 @@ import { expandControllers } from "../../inputs/controllers";
 import type { FixedDriftKind } from "../../model/drift";
 import type { Origin } from "../../model/host";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
+import { withSurgeLimit } from "../../run/current-settings";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
 import { isStateOnlyChange } from "../../state/diff";
@@ -58,7 +59,7 @@ export async function updateOnHost(request: UpdateRequest, attempt: UpdateAttemp
     const isJoining = olds.status === "joining";
     // `withSurgeLimit` raises the default `cluster.maxControllers`, so that a new controller can join before the old
     // controller leaves.
-    const node = newNode(run, isJoining ? run.program.withSurgeLimit(news) : news, olds);
+    const node = newNode(run, isJoining ? withSurgeLimit(run.program, news) : news, olds);
     // An `InitFailure` is an error with outputs, which makes Pulumi save a partly joined node in the state.
     const wrapError = (operation: HostOperation, error: unknown): InitFailure => {
         const outs = buildNodeOutputs(newInputs, outputsOfPartialJoin(operation));
