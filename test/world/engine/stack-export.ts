@@ -2,9 +2,11 @@
 import { nodeKindOf } from "../../../provider/model/inputs";
 import { parseLifecycle } from "../../../provider/model/program/intent";
 import { buildNodeUrn } from "../../../provider/model/program/owner";
-import type { RawObject } from "../../../provider/model/raw-object";
+import { containsCiphertext } from "../../../provider/model/program/stack-state";
+import { isObject, objectOrEmpty, type RawObject } from "../../../provider/model/raw-object";
 
 const ENCRYPTED = { ciphertext: "v1:unreadable" };
+const CREDENTIALS = ["privateKey", "privateKeyPassword", "password", "sudoPassword"];
 
 export interface ResourceOptions {
     readonly protect?: boolean;
@@ -29,10 +31,18 @@ export function printStackExport(
 ): string {
     const urns = new Map(resources.map((resource) => [resource.name, urnOf(resource)]));
     const encrypt = (values?: RawObject) => {
-        const secrets = secretInputs
-            .filter((name) => values?.[name] !== undefined)
+        if (values === undefined) return undefined;
+        // A control plane's `cluster` output is a secret as a whole, and so is the input of a pool that receives it.
+        const isInPool = values["role"] === "worker" && parseLifecycle(values["lifecycle"]).component !== undefined;
+        const secrets = [...secretInputs, ...(isInPool ? ["cluster"] : [])]
+            .filter((name) => values[name] !== undefined)
             .map((name) => [name, ENCRYPTED] as const);
-        return values && { ...values, ...Object.fromEntries(secrets), connection: ENCRYPTED, cluster: ENCRYPTED };
+        const cluster = {
+            ...objectOrEmpty(withEncryptedCredentials(values["cluster"])),
+            ...(secretInputs.includes("host") && { controllers: ENCRYPTED }),
+        };
+        const connection = withEncryptedCredentials(values["connection"]);
+        return { ...values, connection, cluster, ...Object.fromEntries(secrets) };
     };
     const exportResource = (resource: Resource) => {
         const { protect, retainOnDelete } = parseLifecycle(resource.inputs?.["lifecycle"]);
@@ -53,6 +63,17 @@ export function printStackExport(
     return JSON.stringify({
         deployment: { resources: [...resources.map(exportResource), ...others], pending_operations: operations },
     });
+}
+
+/** Pulumi encrypts only the secret fields of an object, but all of a list that contains a secret. */
+function withEncryptedCredentials(value: unknown): unknown {
+    if (Array.isArray(value)) return containsCiphertext(value.map(withEncryptedCredentials)) ? ENCRYPTED : value;
+    if (!isObject(value)) return value;
+    const encryptField = ([name, field]: [string, unknown]): [string, unknown] => [
+        name,
+        CREDENTIALS.includes(name) && field !== undefined ? ENCRYPTED : withEncryptedCredentials(field),
+    ];
+    return Object.fromEntries(Object.entries(value).map(encryptField));
 }
 
 function urnOf({ name, inputs, outs = inputs ?? {} }: Resource): string {
