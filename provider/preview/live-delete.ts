@@ -27,6 +27,7 @@ import type { Component } from "../run/program";
 import type { Run } from "../run/run";
 import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
+import { prepareMinimumCheck } from "./live-minimum";
 import type { LivePreviewContext } from "./live-report";
 import { describeVolume } from "../decide/workloads/losses";
 import { predictSuccessors } from "../decide/workloads/successors";
@@ -105,7 +106,12 @@ export async function checkDelete(
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const isDrainKnown = deleted.storedDrain !== undefined;
         const isReplaced = predictSuccessors(deleted.kind, node, cluster, run.departures(clusterId)).length > 0;
+        const minimum =
+            deleted.kind === "controller"
+                ? await prepareMinimumCheck(check, { node, stored, outputs }, cluster)
+                : undefined;
         const skipReason = await checkOnHost(check, {
+            minimum,
             inputs,
             clusterId,
             component,
@@ -133,6 +139,7 @@ export async function checkDelete(
         earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
         if (skipReason === undefined) return;
         report.logNotChecked(subject, skipReason);
+        minimum?.report(subject, false);
         // The host could not be checked. Still run the checks that need only the Kubernetes API: for volumes that no
         // remaining Node could use ("stranded"), and for obstacles to the drain.
         for (const volume of (await findStrandedVolumes(connection.kube, node.nodeName)).stranded)

@@ -21,6 +21,7 @@ import type { Component } from "../run/program";
 import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
+import type { MinimumCheck } from "./live-minimum";
 import { announceMkeRestart, type LivePreviewContext } from "./live-report";
 import { type PlannedSuccessors, previewUndeclared } from "./live-undeclared";
 import { optionsOf } from "../model/options/defaults";
@@ -51,6 +52,8 @@ export interface PlannedRemoval {
     /** Set if this removal first removes the dead nodes that the context permits. */
     readonly deadNodeContextOf?: (facts: Facts) => ReplacementContext;
     readonly handover: Omit<Handover, "isServing" | "successors">;
+    /** Set for a deleted controller, whose limit depends on the whole run. */
+    readonly minimum?: MinimumCheck | undefined;
     /** Set if new nodes join before this removal, to take over. */
     readonly successors?: PlannedSuccessors | undefined;
 }
@@ -144,19 +147,32 @@ export function checkRemoval(
             if (isRefusal(plan)) reportIfBlocked([plan]);
             const isHostFinal = failsOnObstacles && removal.isHostFinal && host?.machineId === state?.machineId;
             const planContext = { ...forecastContext, ...(isHostFinal && { isTentative: false }) };
+            const mayLeaveEtcd = isRefusal(plan) || (plan.kind === "remove" && plan.steps.leave === "leave");
+            const isBelowMinimum = mayLeaveEtcd && removal.minimum?.report(subject, host !== undefined) === true;
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
                 report.logNotChecked(subject, `it depends on the join of ${shortList(hostsJoiningFirst)}`);
-            else if (isRefusal(plan)) report.addRefusal(subject, inputs.host, plan, planContext);
-            else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
+            else if (isRefusal(plan)) {
+                if (!isBelowMinimum || plan.topic !== "quorum")
+                    report.addRefusal(subject, inputs.host, plan, planContext);
+            } else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const findings = await runChecks(plan);
                 if (findings.isUndecided) report.undecidedCheck = () => checkRemoval(preview, removal, earlierChanges);
-                const verdict = `${subject} ${findings.isUndecided === true ? "passes its other checks" : "is permitted"}`;
+                const isPermitted = findings.isUndecided !== true && !isBelowMinimum;
+                const verdict = `${subject} ${isPermitted ? "is permitted" : "passes its other checks"}`;
                 const description = [verdict, ...plan.notes].join("; ");
-                report.addFindings({ subject, host: inputs.host, description }, findings, forecastContext);
+                const unchecked = [
+                    ...findings.unchecked,
+                    ...(removal.minimum?.isKnown === false ? ["cluster.minControllers"] : []),
+                ];
+                report.addFindings(
+                    { subject, host: inputs.host, description },
+                    { ...findings, unchecked },
+                    forecastContext,
+                );
                 reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
             }
             if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);

@@ -4,6 +4,7 @@
  * must count c4. This module records the changes checked so far, so that later checks can allow for them.
  */
 import type { MembershipChanges } from "../decide/preview/live-preview";
+import type { LimitedRemoval } from "../decide/preview/minimum";
 import type { FutureNode } from "../decide/join/future-joins";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
@@ -54,6 +55,8 @@ export class EarlierSteps {
     readonly deferredUpgrades = new Map<string, string>();
     /** By the `owner` of each worker that depends on the control plane. */
     readonly upgradeStartsByWorker = new Map<string, UpgradeStart>();
+    /** By cluster ID: the deletes that are certain to remove a controller. */
+    readonly limitedRemovals = new Map<string, readonly LimitedRemoval[]>();
     /** Those of the changes that have been previewed. A delete is previewed twice. */
     readonly reports = new WeakMap<PlannedChange, { recheck(): Promise<void> }>();
     private readonly newNodes: (FutureNode & Pick<PredictedStep, "clusterId">)[] = [];

@@ -306,8 +306,15 @@ function chooseClusterOnlyOutline(
 function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     const member = verdict?.member;
     if (steps.leave !== "leave" || member === undefined) return undefined;
-    const { members } = situation.cluster;
-    const quorumDecision = mayRemove(toMemberRemoval(member, members, situation.inputs.minControllers));
+    return refuseMemberRemoval(member, situation.cluster.members, situation.inputs.minControllers);
+}
+
+export function refuseMemberRemoval(
+    member: Member,
+    members: readonly Member[],
+    minControllers: number,
+): Refusal | undefined {
+    const quorumDecision = mayRemove(toMemberRemoval(member, members, minControllers));
     if (quorumDecision.ok) return undefined;
     const what = `${describeMember(member)} cannot be removed: ${quorumDecision.why}`;
     const { advice } = quorumDecision;

@@ -13,6 +13,8 @@ export interface StoredResource {
     readonly isExternal: boolean;
     readonly protect: boolean;
     readonly retainOnDelete: boolean;
+    /** Pulumi skips its delete if it also deletes the resource that `deletedWith` names. */
+    readonly hasDeletedWith?: true;
     /** Its replacement was created, and the next `up` deletes it. */
     readonly isPendingDelete: boolean;
     /** A delete-first replacement has deleted it, and has not created its successor. */
@@ -66,6 +68,7 @@ function toStoredResource(value: unknown): StoredResource {
         outputs: objectOrEmpty(resource["outputs"]),
         protect: resource["protect"] === true,
         retainOnDelete: resource["retainOnDelete"] === true,
+        ...(asString(resource["deletedWith"]) !== undefined && { hasDeletedWith: true }),
         isPendingDelete: resource["delete"] === true,
         isPendingReplacement: resource["pendingReplacement"] === true,
     };
