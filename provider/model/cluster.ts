@@ -53,7 +53,7 @@ export interface ClusterFacts {
     readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
     /** IDs of other controllers' unhealthy etcd members whose hosts are reachable but no longer have k0s. */
     readonly erasedMembers?: readonly bigint[];
-    /** The nodes that the program keeps, but whose hosts no longer have k0s. Read only for a join or a removal. */
+    /** The nodes that the program keeps, but whose hosts no longer have k0s. Read only for a join, a removal or a restart. */
     readonly wipedNodes?: readonly WipedNode[] | undefined;
     /** Virtual IPs of k0s's control plane load balancing; they move to another controller when their holder leaves. */
     readonly virtualAddresses?: readonly string[];

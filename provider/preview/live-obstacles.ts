@@ -2,7 +2,7 @@
 import type { Kube } from "../adapters/kube";
 import { MkeError } from "../basics/errors";
 import { shortList } from "../basics/text";
-import { assumeErasedMembers } from "../decide/dead-nodes/wiped-nodes";
+import { assumeErasedMembers, isWipedMember, rebuildCommand } from "../decide/dead-nodes/wiped-nodes";
 import { healthCheckExemptions } from "../decide/removal/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
 import { findObstacles, type RefusedObstacle } from "../decide/health/obstacles";
@@ -21,6 +21,7 @@ import { departingControllers } from "../decide/removal/departing-nodes";
 import { findHostMember } from "../decide/etcd/host-member";
 import { assessLiveness } from "../decide/dead-nodes/liveness";
 import type { Facts } from "../decide/tasks/facts";
+import type { WipedNode } from "../model/cluster";
 import { optionsOf } from "../model/options/defaults";
 import type { NodeInputs } from "../model/inputs";
 import { removeUnreachableCommand } from "../model/program/intent";
@@ -75,17 +76,47 @@ export function reportJoinObstacles(
     reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
 }
 
-/** A control plane's other controllers depend on its first, so the first one's join cannot wait for their rebuilds. */
-function failOnLateRebuild({ run, report }: LivePreviewContext, { inputs, cluster }: BlockedNode, step: string): void {
+/** Call for an update that other nodes block. Returns the wiped controller whose rebuild would unblock it. */
+export function reportRestartObstacles(context: LivePreviewContext, facts: BlockedNode): string[] {
+    const { inputs, cluster, nodeName } = facts;
+    if (inputs.role === "worker" || cluster.wipedNodes === undefined) return [];
+    // The update may be permitted to remove a wiped member. That lets it restart only if more than two voters remain.
+    const remaining = cluster.members.filter(({ id }) => !isWipedMember(id, cluster));
+    const node = { ...facts, cluster: remaining.length > 2 ? assumeErasedMembers(cluster) : cluster };
+    const exemptions = { purpose: "update", nodeNames: [nodeName], memberIds: [] } as const;
+    const problems = findLastingProblems(context, node, replacementContextOf(context.run, node), exemptions).filter(
+        ({ isWiped, isNodeProblem }) => isWiped && !isNodeProblem,
+    );
+    if (problems.length === 0) return [];
+    const late = listLateRebuilds(context, node);
+    if (late.length > 0) {
+        const advice = `Run \`${rebuildCommand(late)}\`, which rebuilds only the wiped nodes, and then \`pulumi up --refresh\`.`;
+        context.report.fail("the update", inputs.host, { ...refuseLateRebuilds(late), advice });
+    }
+    reportProblems(context, node, "update", problems);
+    // Two wiped members block each other's rebuilds.
+    return problems.length > 1 ? [] : problems.flatMap(({ obstacle }) => obstacle?.nodes ?? []);
+}
+
+/** A control plane's other controllers depend on its first, so the first one cannot wait for their rebuilds. */
+function listLateRebuilds({ run }: LivePreviewContext, { inputs, cluster }: BlockedNode): WipedNode[] {
     const { prefix = "", hosts: listed = [] } = run.program.componentOf(inputs) ?? {};
     const [first, ...others] = listed.map(({ key }) => prefix + key);
-    const late = (cluster.wipedNodes ?? []).filter(({ owner }) => others.includes(owner));
-    if (inputs.owner !== first || late.length === 0) return;
+    return (cluster.wipedNodes ?? []).filter(({ owner }) => inputs.owner === first && others.includes(owner));
+}
+
+function refuseLateRebuilds(late: readonly WipedNode[]): Refusal {
+    const hosts = shortList(late.map(({ host }) => host));
+    return refuse(`k0s was wiped from ${hosts}, and Pulumi starts the rebuild only after this step`, [], "quorum");
+}
+
+function failOnLateRebuild(context: LivePreviewContext, node: BlockedNode, step: string): void {
+    const late = listLateRebuilds(context, node);
+    if (late.length === 0) return;
     const hosts = late.map(({ host }) => host);
-    const what = `k0s was wiped from ${shortList(hosts)}, and Pulumi starts the rebuild only after this step`;
     const command = `${removeUnreachableCommand([...unreachableHostsFromEnv(), ...hosts])} --refresh`;
     const advice = `Run \`${command}\`, which removes the wiped etcd member first.`;
-    report.fail(`the ${step}`, inputs.host, { ...refuse(what, [], "quorum"), advice });
+    context.report.fail(`the ${step}`, node.inputs.host, { ...refuseLateRebuilds(late), advice });
 }
 
 /** Call for a removal that `isAboutOtherNodes`. They block only a healthy controller. */

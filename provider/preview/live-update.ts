@@ -9,6 +9,7 @@ import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { findNodesToVerify } from "../decide/rollout/rollout-blockers";
 import { causesDisruption } from "../decide/rollout/change-sequence";
 import { type Facts, isHostSilent } from "../decide/tasks/facts";
+import type { NodeUpdate } from "../decide/tasks/update";
 import { expandControllers } from "../inputs/controllers";
 import { summarizeDrift } from "../model/drift-sentences";
 import type { NodeInputs } from "../model/inputs";
@@ -24,7 +25,9 @@ import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
 import {
     failOnChangedHostKey,
+    isAboutOtherNodes,
     reportObstacles,
+    reportRestartObstacles,
     reportSkippedHost,
     reportUnchanged,
     reportUnredirectableWorker,
@@ -96,7 +99,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 } else report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
                 return false;
             }
-            if (plan.kind === "update-in-place") reportObstacles(check, facts, findTurnObstacles(facts, plan));
+            if (plan.kind === "update-in-place") reportTurnObstacles(check, facts, plan);
             if (report.failure !== undefined) return false;
             if (plan.kind === "update-in-place" && plan.postponed) report.warn(postponedWarning(plan.postponed));
             const planSummary = {
@@ -104,8 +107,17 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 host: inputs.host,
                 description: describeUpdate(check, plan, facts, old),
             };
+            const findings = await runChecks(plan, unknownInputs);
+            // Only the checks show whether new settings need a restart, and with it the other controllers.
+            const isBlocked =
+                plan.kind === "update-in-place" && findings.failed.some(({ refusal }) => isAboutOtherNodes(refusal));
+            const awaited = isBlocked ? reportRestartObstacles(check, facts) : [];
+            const afterRebuilds = {
+                ...forecastContext,
+                earlierSteps: [...new Set([...forecastContext.earlierSteps, ...awaited])],
+            };
             // `addFindings` prints the results, and returns false if a check failed.
-            if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
+            if (!report.addFindings(planSummary, findings, afterRebuilds)) return false;
             if (drainsNode(plan)) {
                 const isRemoval = plan.kind === "rebuild";
                 // A blocker postpones the drain to a later run, unless an earlier step, such as the controllers'
@@ -122,6 +134,11 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             return keepsHealthAndVersion(plan);
         },
     });
+}
+
+function reportTurnObstacles(check: LivePreviewContext, facts: Facts, plan: NodeUpdate): void {
+    if (facts.inputs.role === "worker") reportObstacles(check, facts, findTurnObstacles(facts, plan));
+    else if (plan.blockers.some(({ isWiped }) => isWiped)) reportRestartObstacles(check, facts);
 }
 
 function drainsNode(plan: AcceptedUpdatePlan): boolean {

@@ -2,13 +2,21 @@
  * A node is "wiped" if the program keeps it, but its host no longer has k0s. Only its own update rebuilds it, in a run
  * that has announced the rebuild (safety.md 42). This file decides what such a node means for the other nodes.
  */
+import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
 import { type ClusterFacts, tryParseMemberId, type WipedNode } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
+import { buildNodeUrn } from "../../model/program/owner";
+import type { Impact } from "../../model/rollout/impact";
 
 /** A join needs no other worker, and a worker's join needs only quorum. A new etcd member needs every voter. */
 export function listUnneededForJoin(kind: NodeKind, { wipedNodes = [] }: ClusterFacts): WipedNode[] {
     return wipedNodes.filter(({ memberId }) => kind === "worker" || memberId === undefined);
+}
+
+/** Only an update that takes its working node out of service depends on the other nodes. */
+export function mayNeedOtherNodes(announced: Impact | undefined): boolean {
+    return announced === "restart" || announced === "drain" || announced === "reboot";
 }
 
 export function isWipedMember(id: bigint, { wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): boolean {
@@ -22,7 +30,18 @@ export function assumeErasedMembers(cluster: ClusterFacts): ClusterFacts {
 
 export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): string {
     const names = shortList(wipedNodes.map(({ nodeName }) => nodeName));
-    return `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change.`;
+    return (
+        `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change. ` +
+        `If Pulumi runs this step before the rebuild, as with \`dependsOn\`, first run \`${rebuildCommand(wipedNodes)}\`.`
+    );
+}
+
+/** Rebuilds the nodes without waiting for the resources that they depend on. */
+export function rebuildCommand(nodes: readonly WipedNode[]): string {
+    const urns = nodes.map(({ owner, memberId }) =>
+        buildNodeUrn(owner, memberId === undefined ? "worker" : "controller"),
+    );
+    return ["pulumi up --refresh", ...urns.map(shellQuoteIfNeeded)].join(" --target ");
 }
 
 function memberIdsOf(nodes: readonly WipedNode[]): bigint[] {

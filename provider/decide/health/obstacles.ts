@@ -38,10 +38,10 @@ export function findObstacles(facts: ObstacleFacts, subject: string, problems: r
     });
 }
 
-/** The obstacles to a worker's upgrade or maintenance. */
+/** The obstacles to an upgrade or a maintenance. Only a wiped node is one for a controller. */
 export function findTurnObstacles(facts: Facts, plan: NodeUpdate): RefusedObstacle[] {
-    const isWorkerTurn = facts.inputs.role === "worker" && hasUpgradeOrMaintenance(plan);
-    return isWorkerTurn ? findObstacles(facts, `the update of ${facts.nodeName}`, plan.blockers) : [];
+    const problems = plan.blockers.filter(({ isWiped }) => facts.inputs.role === "worker" || isWiped);
+    return hasUpgradeOrMaintenance(plan) ? findObstacles(facts, `the update of ${facts.nodeName}`, problems) : [];
 }
 
 /** A worker that this stack neither owns nor adopts, and that no other stack is updating. */

@@ -261,7 +261,7 @@ export function departingNodes({ run, inputs, cluster }: Facts): RolloutSituatio
     const resource = { kind: nodeKindOf(inputs.role), owner: inputs.owner };
     // `exemptDeparting` detects a replaced controller from the `host` input that is annotated on its EtcdMember object.
     // A worker's Node has no such annotation, so replaced workers are passed explicitly.
-    const replaced = { nodeNames: run.replacedWorkers, memberIds: [] };
+    const replaced = { purpose: "update", nodeNames: run.replacedWorkers, memberIds: [] } as const;
     return exemptDeparting(replaced, resource, { ...run.departures, inFlightNodeNames: [] }, cluster);
 }
 

@@ -1,6 +1,7 @@
 /**
  * Pulumi starts steps in any order. If a run rebuilds the wiped c2 and adds c4, the create of c4 may come first, and
- * would be refused. So it waits for the update of c2. The same goes for a healthy controller that is deleted first.
+ * would be refused. So it waits for the update of c2. The same goes for a healthy controller that is deleted or
+ * restarted first.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
@@ -22,8 +23,29 @@ const POLL_MS = 250;
 
 const nodesThatWaited = new WeakSet<ManagedNode>();
 
+export function awaitRebuilds(session: Session, action: Action, facts: Facts): RetryRequest | undefined {
+    return requestWait(session, action, facts, listNeededNodes(action, facts));
+}
+
+/**
+ * Call before an update joins the rollout's queue. It must not wait during its turn: a rebuild that comes with an upgrade
+ * starts only while no controller has a turn.
+ */
+export function awaitRebuildsBeforeTurn(session: Session, facts: Facts): RetryRequest | undefined {
+    const { inputs, state, cluster, run } = facts;
+    if (inputs.role === "worker" || !isServing(state, cluster)) return undefined;
+    const down = listKeptDownNodes(cluster, inputs.owner, run.departures);
+    const controllers = down.filter(({ memberId }) => memberId !== undefined);
+    return requestWait(session, "update", facts, controllers);
+}
+
 /** Requests at most one retry for each operation. */
-export function awaitRebuilds({ node, run, log }: Session, action: Action, facts: Facts): RetryRequest | undefined {
+function requestWait(
+    { node, run, log }: Session,
+    action: Action,
+    facts: Facts,
+    needed: readonly RecordedNode[],
+): RetryRequest | undefined {
     if (nodesThatWaited.has(node) || run.program.isComplete) return undefined;
     const { clusterId } = facts.cluster.helperController;
     const mayBeRebuilt = (other: RecordedNode): boolean => {
@@ -32,7 +54,7 @@ export function awaitRebuilds({ node, run, log }: Session, action: Action, facts
         // Nothing is announced until Pulumi has called the node's `diff`.
         return announced === "erase" || (announced === undefined && isWiped);
     };
-    const awaited = listNeededNodes(action, facts).filter(mayBeRebuilt);
+    const awaited = needed.filter(mayBeRebuilt);
     if (awaited.length === 0) return undefined;
     nodesThatWaited.add(node);
     const wait = async (): Promise<undefined> => {
@@ -43,8 +65,8 @@ export function awaitRebuilds({ node, run, log }: Session, action: Action, facts
         const names = awaited.map(({ nodeName }) => nodeName);
         return waitForOtherOperations(() => run.inFlight.selectUpdating(clusterId, names), log);
     };
-    // A worker's rebuild waits while its helper is being removed.
-    const beforeRetry = action === "remove" ? (): Promise<undefined> => run.inFlight.untracked(node, wait) : wait;
+    // A worker's rebuild waits while its helper is being removed, and a controller's update may wait for other updates.
+    const beforeRetry = action === "add" ? wait : (): Promise<undefined> => run.inFlight.untracked(node, wait);
     return { retryReason: "others-first", beforeRetry };
 }
 

@@ -46,6 +46,7 @@ import { withRepairObstacles } from "./repair-obstacles";
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
+import { mayNeedOtherNodes } from "../../decide/dead-nodes/wiped-nodes";
 import { withWipedNodes } from "./wiped-nodes";
 import { withWorkerGroup } from "./worker-group";
 
@@ -214,12 +215,14 @@ async function gatherSituation(
     probe: () => Promise<ProbeResult>,
     pendingEtcdQuery?: Promise<TargetEtcd | UnresponsiveEtcd>,
 ): Promise<Situation> {
-    const { inputs, state, target } = session;
+    const { inputs, state, target, run } = session;
+    const needsOtherNodes =
+        action === "add" || action === "remove" || mayNeedOtherNodes(run.outputs.announced.get(state.token));
     const [firstProbe, cluster] = await Promise.all([
         probe(),
         pendingCluster
             .then((facts) => withWorkerGroup(session, facts))
-            .then((facts) => (action === "add" || action === "remove" ? withWipedNodes(session, facts) : facts)),
+            .then((facts) => (needsOtherNodes ? withWipedNodes(session, facts) : facts)),
     ]);
     // A probe fails either because the host is unreachable or because its SSH host key has changed. A changed key may
     // mean that a new machine has the address.

@@ -22,7 +22,7 @@ import { isLastController } from "../../decide/tasks/remove";
 import type { HeldLock } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/in-flight";
-import { awaitRebuilds } from "./await-rebuilds";
+import { awaitRebuilds, awaitRebuildsBeforeTurn } from "./await-rebuilds";
 import { awaitBootingMachine } from "./booting-machine";
 import { connectOrRequestRetry } from "./connect";
 import { gatherFacts, type ProgressSource } from "./facts";
@@ -138,7 +138,7 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     if (helperRetry !== undefined) return helperRetry;
     if (isSkipDeletePlan(plan)) return skipDelete(plan, log);
     const earlyResult = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
-    if (earlyResult !== undefined) return { done: earlyResult };
+    if (earlyResult !== undefined) return awaitRebuildsBeforeTurn(session, facts) ?? { done: earlyResult };
     const rebuildRetry = awaitRebuilds(session, task.action, facts);
     if (rebuildRetry !== undefined) return rebuildRetry;
     // Wait for the operations ahead, then start a new round. After a refusal, wait only if those operations may remove

@@ -4,12 +4,17 @@ import { deleteEtcdData, resetK0s } from "../../world/engine/manual-changes";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import type { SimHost } from "../../world/sim";
+import { NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
 
 type Edit = Partial<SceneProgram>;
 
 const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { preview: "live" } } as const;
 const LABEL = { labels: { team: "a" } };
+const RESTART = { plane: { restartTriggers: ["again"] } };
+const SETTING = {
+    plane: { k0sConfig: { spec: { network: { kubeProxy: { metricsBindAddress: "127.0.0.1:10249" } } } } },
+};
 const REFRESH = { refresh: true } as const;
 const MANUAL_COMMANDS = /kubectl delete node|etcd leave/;
 
@@ -29,6 +34,20 @@ async function assertNeedsRefresh(scene: Scene, edit: Edit): Promise<void> {
         assert.doesNotMatch(error, MANUAL_COMMANDS);
     }
     await deploy(scene, edit, REFRESH);
+}
+
+/** Follows the error's advice to rebuild a controller first, and then applies the edit. */
+async function rebuildFirst(scene: Scene, edit: Edit, error: string): Promise<void> {
+    const [, name = ""] =
+        /`pulumi up --refresh --target 'urn:pulumi:[^']*ControllerNode::([\w-]+)'`/.exec(error) ?? assert.fail(error);
+    await deploy(scene, edit, { ...REFRESH, targets: [name] });
+    await deploy(scene, edit, REFRESH);
+    await assertApplied(scene, edit);
+}
+
+async function assertApplied(scene: Scene, edit: Edit): Promise<void> {
+    assert.doesNotMatch(scene.warnings, /deferred/);
+    assert.equal(await scene.preview(edit, { ...REFRESH, expectNoChanges: true }), "");
 }
 
 describeScenes("a commit beside a wiped node", __filename, [
@@ -108,6 +127,58 @@ describeScenes("a commit beside a wiped node", __filename, [
             const edit = { cp: "c4 c2 c3" };
             await deploy(scene, edit, { ...advisedOverride(await scene.preview(edit)), ...REFRESH });
             assert.deepEqual(scene.usable, ["c2", "c3", "c4", "w1"]);
+        },
+    },
+    {
+        title: "needs a refresh to restart the controllers, which wait for the rebuild",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2");
+            assert.match(await scene.preview(SETTING), /k0s was wiped from c2: run `pulumi up --refresh`/);
+            assert.equal(await scene.preview(SETTING, REFRESH), "");
+            assert.doesNotMatch(scene.warnings, /would be refused/);
+            await scene.up(SETTING, REFRESH);
+            await assertApplied(scene, SETTING);
+        },
+    },
+    {
+        title: "needs a refresh to upgrade the controllers",
+        start: { ...PLAIN, pools: {} },
+        async play(scene) {
+            await wipe(scene, "c3");
+            const edit = { all: upgradeTo(scene.sim, NEXT_PATCH) };
+            assert.match(await scene.preview(edit), /k0s was wiped from c3: run `pulumi up --refresh`/);
+            await deploy(scene, edit, REFRESH);
+            assert.equal(runningVersion(scene.sim.getHost("c1")), NEXT_PATCH);
+        },
+    },
+    {
+        title: "names the wiped worker that blocks another worker's upgrade",
+        start: { plain: true, cp: "c1", pools: { pool: "w1 w2" } },
+        async play(scene) {
+            await wipe(scene, "w1");
+            const edit = { all: upgradeTo(scene.sim, NEXT_PATCH) };
+            const error = await scene.preview(edit);
+            assert.match(error, /k0s was wiped from w1: run `pulumi up --refresh`/);
+            assert.doesNotMatch(error, MANUAL_COMMANDS);
+            await deploy(scene, edit, REFRESH);
+        },
+    },
+    ...(["restart", "upgrade"] as const).map((change) => ({
+        title: `fails the preview of a control plane's ${change}, on which the rebuild depends, with advice that works`,
+        start: COMPONENTS,
+        async play(scene: Scene) {
+            await wipe(scene, "c2");
+            const edit = change === "restart" ? SETTING : { all: upgradeTo(scene.sim, NEXT_PATCH) };
+            await rebuildFirst(scene, edit, await scene.preview(edit, REFRESH));
+        },
+    })),
+    {
+        title: "names the rebuild's own command if Pulumi runs one step at a time and starts with a restart",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c3");
+            await rebuildFirst(scene, RESTART, await scene.tryUp(RESTART, { ...REFRESH, parallel: 1 }));
         },
     },
     {
