@@ -134,6 +134,8 @@ export interface DrainSettings extends DrainInputs {
      * of its kind select. Unset if the removal can inherit no rule.
      */
     readonly inheritedMoves?: readonly (readonly RuleScope[])[];
+    /** Replaces `inheritedMoves` if no volume would stop the removal. Only a warning reads it. */
+    readonly ignoredMoves?: readonly (readonly RuleScope[])[];
 }
 
 /** The pods and claims that a rule selects. */

@@ -207,5 +207,6 @@ export const runRemovalPhaseChecks = pipeline((_: Operation, removal: Removal, p
 
 export async function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
     const findings = await dryRunChecks(REMOVE_CHECKS, operation, removal);
-    return { ...findings, isUndecided: operation.progress.volumePlan?.hasUndecidedLoss === true };
+    const { hasUndecidedLoss = false, obstacles = [] } = operation.progress.volumePlan ?? {};
+    return { ...findings, isUndecided: hasUndecidedLoss, obstacles };
 }

@@ -36,6 +36,7 @@ import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 import { successorsOfDropped } from "./live-undeclared";
 import { withClusterFacts } from "./live-cluster";
+import { mayCheckMore } from "./unseen-nodes";
 import { hasNewerSchema } from "../state/migrations";
 
 /** The inputs that decide which dead nodes stop a removal. */
@@ -102,7 +103,6 @@ export async function checkDelete(
             drain: deleted.storedDrain,
         };
         const outputs = withReadableOutputs(approximate, stored);
-        const inputs = run.removalInputs(outputs);
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const isDrainKnown = deleted.storedDrain !== undefined;
         const isReplaced = predictSuccessors(deleted.kind, node, cluster, run.departures(clusterId)).length > 0;
@@ -110,32 +110,42 @@ export async function checkDelete(
             deleted.kind === "controller"
                 ? await prepareMinimumCheck(check, { node, stored, outputs }, cluster)
                 : undefined;
-        const skipReason = await checkOnHost(check, {
-            minimum,
-            inputs,
-            clusterId,
-            component,
-            drain: isDrainKnown ? inputs.drain : undefined,
-            hasCertainLosses: isDrainKnown && !(inputs.drain.inheritedMoves && hasUnknownDrain(run, clusterId)),
-            hasExactSettings:
-                isSelected &&
-                stored !== undefined &&
-                TOLERANCES.every(
-                    (name) => !containsCiphertext(stored[name]) && !containsUnknown(component?.settings[name]),
-                ),
-            isHostFinal:
-                isSelected &&
-                stored !== undefined &&
-                !unpredictedResources.includes(node.nodeName) &&
-                !mayBeClaimed(stored, run.program.nodes(), resources ?? []),
-            handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
-            successors: isReplaced && stored ? successorsOfDropped(run, deleted.kind, stored, cluster) : undefined,
-            // Pulumi runs this delete after all creates and updates.
-            runsLast: true,
-            // The inputs are approximate, so a failed check is only a warning.
-            isTentative: true,
-            state: stored !== undefined || isDead ? outputs : undefined,
-        });
+        const planRemoval = (): PlannedRemoval => {
+            const inputs = run.removalInputs(outputs);
+            const mayInherit = component === undefined && mayCheckMore(run, deleted.kind);
+            return {
+                minimum,
+                inputs,
+                clusterId,
+                component,
+                drain: isDrainKnown ? inputs.drain : undefined,
+                hasCertainLosses: isDrainKnown && !(inputs.drain.inheritedMoves && hasUnknownDrain(run, clusterId)),
+                hasExactSettings:
+                    isSelected &&
+                    stored !== undefined &&
+                    TOLERANCES.every(
+                        (name) => !containsCiphertext(stored[name]) && !containsUnknown(component?.settings[name]),
+                    ),
+                isHostFinal:
+                    isSelected &&
+                    stored !== undefined &&
+                    !unpredictedResources.includes(node.nodeName) &&
+                    !mayBeClaimed(stored, run.program.nodes(), resources ?? []),
+                handover: {
+                    kind: isReplaced ? "replacement" : "shrink",
+                    isStillDeclared: component !== undefined,
+                    mayInheritMoves: mayInherit && inputs.drain.enabled && !inputs.drain.inheritedMoves,
+                },
+                successors: isReplaced && stored ? successorsOfDropped(run, deleted.kind, stored, cluster) : undefined,
+                // Pulumi runs this delete after all creates and updates.
+                runsLast: true,
+                // The inputs are approximate, so a failed check is only a warning.
+                isTentative: true,
+                state: stored !== undefined || isDead ? outputs : undefined,
+                replan: mayInherit ? planRemoval : undefined,
+            };
+        };
+        const skipReason = await checkOnHost(check, planRemoval());
         earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
         if (skipReason === undefined) return;
         report.logNotChecked(subject, skipReason);

@@ -25,7 +25,13 @@ import type { MinimumCheck } from "./live-minimum";
 import { announceMkeRestart, type LivePreviewContext } from "./live-report";
 import { type PlannedSuccessors, previewUndeclared } from "./live-undeclared";
 import { optionsOf } from "../model/options/defaults";
-import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles, reportRemovalObstacles } from "./live-obstacles";
+import {
+    failOnChangedHostKey,
+    isAboutOtherNodes,
+    reportJoinObstacles,
+    reportObstacles,
+    reportRemovalObstacles,
+} from "./live-obstacles";
 
 const OWN_CONNECTION_ADVICE =
     "A preview cannot read a dropped node's own `connection`: if the host responds to that, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
@@ -56,6 +62,8 @@ export interface PlannedRemoval {
     readonly minimum?: MinimumCheck | undefined;
     /** Set if new nodes join before this removal, to take over. */
     readonly successors?: PlannedSuccessors | undefined;
+    /** Set if nodes that Pulumi has not shown yet may change the settings. Returns the removal as they are by then. */
+    readonly replan?: (() => PlannedRemoval) | undefined;
 }
 
 export function removalSubject(host: string | undefined): string {
@@ -160,7 +168,8 @@ export function checkRemoval(
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const findings = await runChecks(plan);
-                if (findings.isUndecided) report.undecidedCheck = () => checkRemoval(preview, removal, earlierChanges);
+                if (findings.isUndecided || removal.replan)
+                    report.undecidedCheck = () => checkRemoval(preview, removal.replan?.() ?? removal, earlierChanges);
                 const isPermitted = findings.isUndecided !== true && !isBelowMinimum;
                 const verdict = `${subject} ${isPermitted ? "is permitted" : "passes its other checks"}`;
                 const description = [verdict, ...plan.notes].join("; ");
@@ -174,6 +183,8 @@ export function checkRemoval(
                     forecastContext,
                 );
                 reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
+                if (failsOnObstacles && (!isTentative || forecastContext.hasCertainLosses))
+                    reportObstacles(preview, facts, findings.obstacles ?? []);
             }
             if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);
             if (plan.kind !== "leave-alone" && removal.successors)

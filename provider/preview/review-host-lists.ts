@@ -14,22 +14,13 @@ import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
 import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
-import type { NodeKind } from "../model/inputs";
 import { type RawObject, asString, containsUnknown, stringify } from "../model/raw-object";
 import { takeInventory } from "../decide/inventory/inventory";
 import type { StoredNode, StoredNodes } from "../decide/inventory/stored-nodes";
 import { listStandings } from "../decide/inventory/standings";
 import { hostsToNodes } from "../model/program/declared-node-index";
-import {
-    type DeclaredGroup,
-    type DeclaredNode,
-    parseManifest,
-    MANIFEST_INPUT,
-    type Standings,
-} from "../model/program/manifest";
+import { type DeclaredGroup, parseManifest, MANIFEST_INPUT, type Standings } from "../model/program/manifest";
 import { parseOwner, buildUrn, nodeKey } from "../model/program/owner";
-import { isTargeted } from "../model/program/pulumi-command";
-import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { declaredOf, readStoredNodes } from "../operations/inventory/lists";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
@@ -45,6 +36,7 @@ import {
 } from "./departures";
 import { describeVoterChange, LOST_HOST_EFFECT, describeRemoval, RETAINED_EFFECT } from "./effects";
 import type { PlannedChange } from "./planned-change";
+import { awaitsCheck, awaitsLateNodes } from "./unseen-nodes";
 import { refuseShrinking, describeTooFewControllers } from "./refusals";
 
 const UNPROTECTED_NOTE = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
@@ -68,7 +60,7 @@ export class HostListReview {
     private readonly formerOwnerByHost = new Map<string, string>();
     /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
     private readonly newInputsByHost = new Map<string, RawObject>();
-    /** The deletes that `afterCheck` returns a second time, once every declared node has shown its inputs. */
+    /** The deletes that `afterCheck` returns again whenever every node declared so far has shown its inputs. */
     private readonly repeats: PlannedChange[] = [];
     private hasRetainedHosts = false;
 
@@ -89,7 +81,8 @@ export class HostListReview {
         for (const address of [host, ...decidedHosts]) this.warnOfRename(address);
         if (!isNewResource) this.reportStandaloneControllers(olds, inputs);
         const isLast = this.repeats.length > 0 && program.nodes().every(({ progress }) => progress !== "declared");
-        const repeats = isLast ? this.repeats.splice(0) : [];
+        const repeats = isLast ? [...this.repeats] : [];
+        if (isLast && !awaitsLateNodes(this.run)) this.repeats.length = 0;
         const deletes = [...this.pendingChanges].flatMap((pending) => this.takePendingDeletes(...pending));
         this.repeats.push(...deletes);
         return [...repeats, ...deletes];
@@ -131,17 +124,12 @@ export class HostListReview {
         const { storedGroup, currentGroup, departures } = change;
         const hasRemainingNode = currentGroup?.isComponent === true && currentGroup.hosts.length > 0;
         const remainingNodeInputs = hasRemainingNode ? this.inputsByComponent.get(currentGroup.prefix) : fallbackInputs;
-        if (remainingNodeInputs === undefined || (!hasRemainingNode && this.awaitsCheck(storedGroup.kind))) return [];
+        if (remainingNodeInputs === undefined || (!hasRemainingNode && awaitsCheck(this.run, storedGroup.kind)))
+            return [];
         this.pendingChanges.delete(change);
         const component = this.run.program.componentOf(parseResourceId(remainingNodeInputs));
         requireMinControllers(change, component?.minControllers);
         return departures.map((node) => ({ action: "delete", kind: storedGroup.kind, ...node, remainingNodeInputs }));
-    }
-
-    /** A targeted run may never check the other nodes. */
-    private awaitsCheck(kind: NodeKind): boolean {
-        const isUnchecked = (node: DeclaredNode): boolean => node.kind === kind && node.progress === "declared";
-        return this.run.program.nodes().some(isUnchecked) && !isTargeted(readPulumiCommand());
     }
 
     /**

@@ -1,5 +1,6 @@
 import type { Host, HostView } from "../adapters/host";
 import type { HostVolumes } from "../adapters/host/host-volumes";
+import type { RefusedObstacle } from "../decide/health/obstacles";
 import type { RecordedNode } from "../decide/identity/recorded-nodes";
 import type { NodeInCluster } from "../decide/rollout/unfinished-update";
 import type { RunBackups } from "../model/recovery/backups";
@@ -243,6 +244,8 @@ export interface VolumePlan {
     readonly claimsToRecreate: readonly ClaimToRecreate[];
     /** A dry run has found a loss that stops the removal, unless it goes away first. */
     readonly hasUndecidedLoss: boolean;
+    /** Those of the undecided losses that only certain steps of the run can lift. */
+    readonly obstacles?: readonly RefusedObstacle[];
 }
 
 export function newProgress(installedBinary = false): Progress {

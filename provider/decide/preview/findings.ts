@@ -1,4 +1,5 @@
 /** What the checks of a dry run found. */
+import type { RefusedObstacle } from "../health/obstacles";
 import type { Refusal } from "../plans/refusal";
 
 export interface FailedCheck {
@@ -14,6 +15,8 @@ export interface Findings {
     readonly warnings: readonly string[];
     /** One of the warnings becomes a refusal, unless its cause goes away before the real operation. */
     readonly isUndecided?: boolean;
+    /** The undecided losses that only certain steps of the run can lift. */
+    readonly obstacles?: readonly RefusedObstacle[];
 }
 
 export const NO_FINDINGS: Findings = { failed: [], unchecked: [], warnings: [] };

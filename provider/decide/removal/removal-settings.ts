@@ -100,7 +100,10 @@ export function removalSettings(stored: NodeInputs, { resource, dropped }: Remov
 export function drainForHandover(drain: DrainSettings, handover: Handover | undefined): DrainSettings {
     const { protection = "standard" } = drain;
     const protectsVolumes = handover !== undefined && stops({ protection, kind: handover.kind }, { kind: "volume" });
-    return protectsVolumes ? drain : withoutInheritedMoves(drain);
+    const { inheritedMoves } = drain;
+    return protectsVolumes || !inheritedMoves
+        ? drain
+        : { ...withoutInheritedMoves(drain), ignoredMoves: inheritedMoves };
 }
 
 function applyColumn(column: 0 | 1 | 2, context: Omit<Context, "read">): NodeInputs {

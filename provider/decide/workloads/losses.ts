@@ -33,6 +33,8 @@ export interface Evidence {
     readonly isFinal?: boolean;
     /** In a preview: the run may edit another Node first. */
     readonly mayOtherNodesChange?: boolean | undefined;
+    /** In a preview: a node that Pulumi has not shown yet may have a "move" rule that the removal inherits. */
+    readonly mayInheritMoves?: boolean | undefined;
     /** The node is broken. Of the rules for volumes, only "move" is carried out. */
     readonly isRescue?: boolean;
     /** Before the drain: the claims that have been deleted, and that a running pod still holds. */
@@ -77,6 +79,10 @@ export interface VolumeEvidence extends StrandedVolume {
 export interface Obstacle {
     readonly what: string;
     readonly advice?: string;
+    /** Only a rule with `pods: "evict"` for this pod lifts the obstacle. */
+    readonly stayingPod?: RuleSubject;
+    /** In a preview: the obstacle lasts unless the run rebuilds one of these Nodes. Empty if nothing lifts it. */
+    readonly liftedBy?: readonly string[] | undefined;
     /** No other rule would help either. */
     readonly lacksNode?: true;
     readonly isTransient?: boolean;
@@ -131,13 +137,15 @@ const PEER_PROBLEMS: Readonly<Record<Exclude<PeerStatus, "ready">, string>> = {
 
 function volumeLoss(
     volume: VolumeEvidence,
-    { nodeName, drain, isFinal = false, isRescue = false }: Evidence,
+    { nodeName, drain, isFinal = false, isRescue = false, mayInheritMoves = false }: Evidence,
 ): VolumeLoss {
     const { pod, isLocal, peers, nodeSelectorTerms, obstacle, podName } = volume;
     const what = describeVolume(volume, nodeName);
     if (pod === undefined && (!isLocal || nodeSelectorTerms.length === 0))
         return { kind: "unused-volume", what, volume };
     const fate = isLocal ? treatmentOf(drain, volume.subject).volumes : undefined;
+    if (fate === undefined && mayInheritMoves && isLocal && volume.isMovable === true)
+        return { kind: "volume", what, volume, isTransient: true };
     if (fate === undefined || (isRescue && fate !== "move")) return { kind: "volume", what, volume };
     if (fate === "discard") return { kind: "discarded-volume", what, volume };
     if (fate !== "abandon" && isFinal) return { kind: "no-copy", what, volume };

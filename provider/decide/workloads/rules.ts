@@ -54,6 +54,12 @@ export function withoutInheritedMoves<Settings extends RuleSettings>(
     return own;
 }
 
+/** The remaining nodes agree to move the volume, but the removal does not inherit that. */
+export function ignoresMove(settings: DrainSettings, subject: RuleSubject): boolean {
+    const isAgreed = settings.ignoredMoves?.every((scopes) => scopes.some((scope) => matches(scope, subject)));
+    return isAgreed === true && treatmentOf(settings, subject).volumes === undefined;
+}
+
 /** For each field, the first matching rule that sets it decides. An inherited move comes last. */
 export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treatment {
     const matching = rulesOf(settings, subject.wasMoved).filter((rule) => matches(rule, subject));

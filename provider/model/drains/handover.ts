@@ -88,6 +88,8 @@ export interface Handover {
     readonly isStillDeclared: boolean;
     /** In a preview: the run may edit another Node before this removal, which can make it fit for the pods. */
     readonly mayOtherNodesChange?: boolean;
+    /** In a preview: no remaining node has shown its rules yet, but one may still do so. */
+    readonly mayInheritMoves?: boolean;
     /** The node is an abandoned join, to which no `drain` setting of the program applies (safety.md 41). */
     readonly isAbandoned?: boolean;
 }

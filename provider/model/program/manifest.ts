@@ -109,6 +109,10 @@ export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links"
 /** The inventory's verdict, by owner, on each stored or pending resource, in case the program does not declare it. */
 export type Standings = ReadonlyMap<string, "departing" | "undecided">;
 
+export function hasUndecidedNodes(standings: Standings | undefined): boolean {
+    return standings !== undefined && [...standings.values()].includes("undecided");
+}
+
 /** The information from which the provider determines which nodes are leaving the cluster in this run. */
 export interface RemovalContext {
     /**

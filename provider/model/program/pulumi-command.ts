@@ -9,6 +9,7 @@ export interface PulumiCommand {
     readonly targets: readonly string[];
     readonly includesDependents: boolean;
     readonly excludes: readonly string[];
+    readonly excludesDependents?: true;
     readonly excludesProtected: boolean;
     readonly ignoresProtect: boolean;
 }
@@ -29,6 +30,7 @@ const COMMANDS_BY_FLAG = {
     "target-replace": ["up", "preview"],
     "target-dependents": ["up", "preview", "destroy", "refresh"],
     exclude: ["up", "preview", "destroy", "refresh"],
+    "exclude-dependents": ["up", "preview", "refresh"],
     "exclude-protected": ["destroy"],
     "ignore-protect": ["up", "preview", "destroy"],
     "preview-only": ["destroy", "refresh", "import"],
@@ -77,6 +79,7 @@ export function parsePulumiCommand(
         targets: [...listOf("target"), ...listOf("target-replace")],
         includesDependents: isSet("target-dependents"),
         excludes: listOf("exclude"),
+        ...(isSet("exclude-dependents") && { excludesDependents: true }),
         excludesProtected: isSet("exclude-protected"),
         ignoresProtect: isSet("ignore-protect"),
     };

@@ -9,6 +9,14 @@ export function matchesUrn(patterns: readonly string[], urn: string): boolean {
     });
 }
 
+/** Whether `up` calls `check` for a declared resource. Undefined if the resource's dependencies decide that. */
+export function willCheck(command: PulumiCommand, urn: string): boolean | undefined {
+    const { targets, includesDependents, excludes, excludesDependents } = command;
+    if (matchesUrn(excludes, urn)) return false;
+    if (targets.length > 0 && !matchesUrn(targets, urn)) return includesDependents ? undefined : false;
+    return excludes.length > 0 && excludesDependents ? undefined : true;
+}
+
 /**
  * Returns a function that says why a resource outlasts the command, or undefined if the command deletes it. The program
  * must declare nothing. `resources` must be in the order of the state, which lists dependencies first.

@@ -8,7 +8,7 @@ import { type Outcome, withWarning } from "../stage";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
-import { erasurePolicyOf, overrideCommand, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
+import { erasurePolicyOf, overrideCommand, blockedMoveAdvice } from "../workloads/overrides";
 import type { PodFilter } from "./drain-round";
 import { waitFor, type WaitOptions } from "../../basics/deadline";
 
@@ -38,7 +38,7 @@ export async function withDrainPolicy(
         // No override abandons a move.
         const movingClaims = plannedMovesOf(operation).flatMap(({ claims }) => claims.map(qualifiedName));
         const wayOut = remainingPods.flatMap(claimsOf).some((claim) => movingClaims.includes(claim))
-            ? BLOCKED_MOVE_ADVICE
+            ? blockedMoveAdvice(operation)
             : `To erase it regardless, run ${overrideCommand(operation)}.`;
         throw error.withAddedAdvice(`The node stays, because ${reason}. ${wayOut}`, "workloads");
     }

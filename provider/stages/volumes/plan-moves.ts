@@ -1,7 +1,9 @@
 /** Before a drain, finds a Node for each volume that a rule moves. Nothing here writes, so that a dry run can use it. */
 import { Deadline } from "../../basics/deadline";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { adviceText, MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
+import { rebuildAdvice } from "../../decide/dead-nodes/wiped-nodes";
+import { findLiftingNodes, isWipedNode } from "../../decide/workloads/lack-of-target";
 import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
 import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
@@ -23,6 +25,7 @@ import {
 import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { invitesWorkers } from "../../model/membership/worker-group";
 import type { DirectoryFacts, MovingVolume, PlannedMove, VolumeDirectory } from "../../model/drains/volume-moves";
 import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/drains/workloads";
 import { remainingOf, takersAmong } from "../workloads/leaving-nodes";
@@ -95,8 +98,7 @@ class MovePlanner {
             (pod) => !hasFinished(pod) && group.some(({ claim }) => claimsOf(pod).includes(claim)),
         );
         const staying = users.find((pod) => staysOnNode(inputs.drain, pod));
-        if (staying !== undefined)
-            return { what: `${staying.name} is not evicted`, advice: 'Give that pod a rule with `pods: "evict"`.' };
+        if (staying !== undefined) return { what: `${staying.name} is not evicted`, stayingPod: staying };
         const measured = await this.measure(group);
         if (typeof measured === "string") return { what: measured };
         const volumes = measured.map(({ volume }) => volume);
@@ -121,8 +123,24 @@ class MovePlanner {
         const isOffered = candidates.some((node) =>
             findRivals(volumes, node, this.allVolumes).some(({ isDiscovered }) => isDiscovered),
         );
-        const advice = isOffered ? `${RIVAL_ADVICE} ${NO_TARGET_ADVICE}` : NO_TARGET_ADVICE;
-        return { what: shortList(reasons, 3) || "no other Node remains", advice, isTransient };
+        const { clusterFacts } = this.operation;
+        const isAnyWiped = candidates.some((node) => isWipedNode(node, clusterFacts));
+        const advice = adviceText([
+            isOffered ? RIVAL_ADVICE : undefined,
+            isAnyWiped ? rebuildAdvice(clusterFacts) : NO_TARGET_ADVICE,
+        ]);
+        const liftedBy = isTransient ? await this.findLiftingNodes(users, candidates) : undefined;
+        return { what: shortList(reasons, 3) || "no other Node remains", advice, isTransient, liftedBy };
+    }
+
+    private async findLiftingNodes(
+        users: readonly WorkloadPod[],
+        candidates: readonly NodeObject[],
+    ): Promise<string[] | undefined> {
+        const { cluster, clusterFacts, departures } = this.operation;
+        const nodes = findLiftingNodes(users, candidates, clusterFacts, departures());
+        const tokens = nodes === undefined ? [] : await cluster.kube.workerTokens();
+        return tokens.some((token) => invitesWorkers(token, cluster.kube.now())) ? undefined : nodes;
     }
 
     /** Returns the volumes with their sizes, or why one cannot be copied. */

@@ -10,7 +10,7 @@ import type { MoveRecord, PlannedMove, SavedVolume } from "../../model/drains/vo
 import { hasFinished, type WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { loggedStage, stage, stageValue } from "../stage";
-import { timeoutAdvice, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
+import { timeoutAdvice, blockedMoveAdvice } from "../workloads/overrides";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { runPass } from "./copy-volumes";
 import { VOLUME_SECONDS, readSteadyNodes } from "./hosts";
@@ -63,7 +63,7 @@ export const recordMove = stage(
 export async function requireUnused(operation: Operation, record: MoveRecord): Promise<void> {
     const [user] = await readUsersOn(operation, record, "source");
     if (user === undefined) return;
-    const advice = `${BLOCKED_MOVE_ADVICE} The pod must not tolerate the cordon.`;
+    const advice = `${blockedMoveAdvice(operation)} The pod must not tolerate the cordon.`;
     throw refusal(
         operation,
         `${user.name} still uses ${describeClaims(record)} on Node ${record.source}`,

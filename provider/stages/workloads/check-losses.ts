@@ -46,6 +46,7 @@ import {
     lossCheck,
     requireNoStoppingLoss,
     type Subject,
+    toRunObstacle,
     type WordedPolicy,
 } from "./refuse-losses";
 import { describeUnmatchedRules } from "./unmatched-rules";
@@ -112,6 +113,7 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
             isFinal: !appliesRules,
             isRescue,
             mayOtherNodesChange: handover?.mayOtherNodesChange,
+            mayInheritMoves: handover?.mayInheritMoves,
             ...(isProtected &&
                 !checksEvictions && {
                     deletedClaims: await readDeletedClaims(
@@ -149,6 +151,7 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
             handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []),
         ),
         hasUndecidedLoss: accepted.some((loss) => isUndecided(operation, loss)),
+        obstacles: accepted.flatMap((loss) => toRunObstacle(operation, loss) ?? []),
     };
     return { handled, accepted, moving, deletions };
 }

@@ -7,7 +7,7 @@ import { LOCK_NAMESPACE } from "../../lock";
 import { parseQualifiedName } from "../../model/drains/workloads";
 import { nodeKindOf } from "../../model/inputs";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
-import { overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
+import { editAdvice, overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
 
 const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
@@ -52,15 +52,19 @@ export function podRuleAdvice(operation: PolicyContext, found: readonly Loss[]):
     return [...new Set(sentences)];
 }
 
-function ruleAdvice({ handover, inputs }: PolicyContext, condition: string, rules: readonly string[]): string {
+function ruleAdvice(operation: PolicyContext, condition: string, rules: readonly string[]): string {
+    const { handover, inputs } = operation;
     const list = [...new Set(rules)].join(", ");
-    if (handover?.isAbandoned)
-        return `${condition}, declare this node again, put ${list} first in its \`drain.rules\`, store that with \`pulumi up\`, and drop the node.`;
-    const edit = `put ${list} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
-    // A node that is no longer in the program inherits no rule but a move.
-    return handover?.isStillDeclared === false
-        ? `${condition}, revert the change, ${edit}, store that with \`pulumi up\`, and repeat the change.`
-        : `${condition}, ${edit}.`;
+    const edit = handover?.isAbandoned
+        ? `put ${list} first in its \`drain.rules\``
+        : `put ${list} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
+    return `${condition}, ${editAdvice(operation, edit)}.`;
+}
+
+function obstacleAdvice(operation: PolicyContext, { obstacle }: VolumeEvidence): string | undefined {
+    return obstacle?.stayingPod === undefined
+        ? obstacle?.advice
+        : ruleAdvice(operation, "To evict that pod", [formatRule(obstacle.stayingPod, 'pods: "evict"')]);
 }
 
 export function adviceFor(
@@ -125,7 +129,7 @@ export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvi
         : ruleAdvice(operation, condition, rules);
     return [
         ...(rules.length === 0 ? [] : [advice]),
-        ...new Set(volumes.flatMap(({ obstacle }) => obstacle?.advice ?? [])),
+        ...new Set(volumes.flatMap((volume) => obstacleAdvice(operation, volume) ?? [])),
     ];
 }
 
@@ -133,7 +137,8 @@ export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvi
 function volumeAdvice(operation: PolicyContext, volumes: readonly VolumeEvidence[]): string[] {
     const advice = moveAdvice(operation, volumes);
     const immovable = volumes.filter(
-        (volume) => volume.isLocal && !isWorthMoving(operation, volume) && volume.obstacle?.advice === undefined,
+        (volume) =>
+            volume.isLocal && !isWorthMoving(operation, volume) && obstacleAdvice(operation, volume) === undefined,
     );
     const rules = immovable
         .filter(({ peers }) => peers === "ready")

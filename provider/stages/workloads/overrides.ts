@@ -60,8 +60,19 @@ export function timeoutAdvice({ handover }: PolicyContext): string {
         : "raise `drain.timeout` on the nodes that remain in the program";
 }
 
-export const BLOCKED_MOVE_ADVICE =
-    "A volume moves only once its pod has stopped. If a disruption budget holds the pod, relax it or set `drain.deleteBlockedPodsAfter`.";
+/** How to apply an `edit` of a `drain` setting that a node outside the program does not inherit. */
+export function editAdvice({ handover }: PolicyContext, edit: string): string {
+    if (handover?.isAbandoned)
+        return `declare this node again, ${edit}, store that with \`pulumi up\`, and drop the node`;
+    return handover?.isStillDeclared === false
+        ? `revert the change, ${edit}, store that with \`pulumi up\`, and repeat the change`
+        : edit;
+}
+
+export function blockedMoveAdvice(operation: PolicyContext): string {
+    const edit = editAdvice(operation, "set `drain.deleteBlockedPodsAfter`");
+    return `A volume moves only once its pod has stopped. If a disruption budget holds the pod, relax it or ${edit}.`;
+}
 
 export function recoveryAdvice(operation: PolicyContext): string {
     return `Fix these pods, or ${timeoutAdvice(operation)} if they only need longer. To continue without them, run ${overrideCommand(operation)}.`;

@@ -2,9 +2,12 @@
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { isCertain, isVolumeLoss } from "../../decide/workloads/losses";
+import type { RefusedObstacle } from "../../decide/health/obstacles";
+import { refuse } from "../../decide/plans/refusal";
+import { isCertain, isVolumeLoss, type VolumeLoss } from "../../decide/workloads/losses";
 import { awaitedPodsOf, type Loss, type Policy, stops } from "../../decide/workloads/protection";
-import type { NodeInputs } from "../../model/inputs";
+import { ignoresMove } from "../../decide/workloads/rules";
+import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/options/secrets";
 import type { HostOperation, Operation } from "../operation";
 import { type Action, action, stage, stageValue } from "../stage";
@@ -103,11 +106,33 @@ export function isUndecided(operation: Subject, loss: Loss): boolean {
 
 export function describeWarning(operation: Subject, loss: Loss): string {
     const what = describeLosses(operation, [loss]);
-    if (operation.isDryRun !== true) return isVolumeLoss(loss) ? `the removal strands data: ${what}` : what;
+    if (operation.isDryRun !== true)
+        return isVolumeLoss(loss) ? `the removal strands data: ${what}${ignoredMoveNote(operation, loss)}` : what;
     if (operation.handover === undefined)
         return isVolumeLoss(loss) ? dryRunStrandingWarning(what) : `\`drain.protection\` may stop a removal: ${what}`;
-    if (isUndecided(operation, loss)) return `the removal is refused unless this changes first: ${what}`;
-    return isVolumeLoss(loss) ? `the removal would strand data: ${what}` : what;
+    if (!isUndecided(operation, loss))
+        return isVolumeLoss(loss) ? `the removal would strand data: ${what}${ignoredMoveNote(operation, loss)}` : what;
+    return isVolumeLoss(loss) && loss.kind === "volume" && loss.volume.isLocal && operation.handover.mayInheritMoves
+        ? `${what}: it would be moved if the remaining nodes, which Pulumi has not shown yet, have a "move" rule for it. Otherwise the removal is refused`
+        : `the removal is refused unless this changes first: ${what}`;
+}
+
+function ignoredMoveNote({ inputs, isDryRun }: Subject, { volume }: VolumeLoss): string {
+    if (!volume.isLocal || volume.isMovable !== true || !ignoresMove(inputs.drain, volume.subject)) return "";
+    const note = `. The remaining nodes' "move" rule is ignored, because a deleted resource inherits it only for a volume that would stop the removal`;
+    // In the real run, it is too late for advice.
+    return isDryRun === true
+        ? `${note}. To move the volume, also set \`drain.protection: "strict"\` on a ${nodeKindOf(inputs.role)} that remains`
+        : note;
+}
+
+/** For a loss that a dry run has let pass. The preview fails once it knows that the run does not lift the obstacle. */
+export function toRunObstacle(operation: Subject, loss: Loss): RefusedObstacle | undefined {
+    const nodes = isVolumeLoss(loss) ? loss.volume.obstacle?.liftedBy : undefined;
+    if (nodes === undefined || !isUndecided(operation, loss)) return undefined;
+    const what = `the removal of ${operation.nodeName} is blocked, and no step of this run changes that: ${loss.what}`;
+    const refusal = { ...refuse(what, [], "workloads"), advice: adviceFor(operation, [loss]).join(" ") };
+    return { nodes, tolerated: nodes.length - 1, refusal };
 }
 
 /** The warning for a dry run that does not know the kind of the removal, or its `drain.protection`. */

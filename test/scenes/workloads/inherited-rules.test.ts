@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import type { DrainRule } from "pulumi-mke";
 import { parse } from "yaml";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { resetK0s } from "../../world/engine/manual-changes";
 import { MOVE_STEPS } from "../../world/engine/move-steps";
 import type { Scene, SceneStart } from "../../world/engine/scene";
-import type { SceneProgram } from "../../world/engine/scene-program";
+import { registerProgram, type SceneProgram } from "../../world/engine/scene-program";
 import type { App, AppOptions } from "../../world/sim";
 
 const start: SceneStart = { plain: true, cp: "c1", role: "controller", pools: { pool: "w1 w2 w3" } };
@@ -25,6 +26,23 @@ function assertMoved(scene: Scene, db: App): void {
     assert.deepEqual([...db.volumeAffinities.values()].flatMap(Object.values).includes("w1"), false);
     assert.equal(db.serving, 1);
     assert.ok(!scene.sim.events.some(({ detail }) => /^DELETE .*persistentvolumeclaims/.test(detail)));
+}
+
+/** Runs a program that declares the workers of `late` after an `await`. Returns the errors. */
+async function runWithLate(
+    scene: Scene,
+    command: "preview" | "up",
+    early: Partial<SceneProgram>,
+    late: Partial<SceneProgram>,
+): Promise<string> {
+    const { sim, stack } = scene;
+    const phase = command === "up" ? "update" : "preview";
+    const cluster = { controllers: [sim.getHost("c1").address] };
+    const first = await registerProgram(sim, stack, { ...start, plane: { role: "controller" }, ...early }, phase);
+    const second = await registerProgram(sim, stack, { ...start, cp: "", plane: { cluster }, ...late }, phase);
+    const dependencies = new Map([...second.program.keys()].map((name) => [name, [...first.program.keys()]]));
+    const program = new Map([...first.program, ...second.program]);
+    return scene.runCommand((options) => stack[command](program, options), { dependencies });
 }
 
 describeScenes("the rules that a deleted resource inherits", __filename, [
@@ -122,7 +140,103 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         async play(scene) {
             scene.apps.add(DB);
             await scene.up({ pools: { other: "w2" }, all: withRules(MOVE) });
-            assert.match(scene.warnings, /the removal strands data/);
+            assert.match(scene.warnings, /the removal strands data.*"move" rule is ignored/);
+        },
+    },
+    {
+        title: "warns that a standard shrink ignores the new rule, with advice that works",
+        start: { ...start, all: { drain: { protection: "standard" } } },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const standard = { drain: { protection: "standard" as const, rules: [MOVE] } };
+            assert.equal(await scene.preview({ ...WITHOUT_W1, args: { pool: standard } }), "");
+            assert.match(scene.warnings, /rule is ignored.*set `drain.protection: "strict"` on a worker that remains/);
+            const strict = { drain: { ...standard.drain, protection: "strict" as const } };
+            await scene.up({ ...WITHOUT_W1, args: { pool: standard }, per: { w3: strict } });
+            assertMoved(scene, db);
+        },
+    },
+    {
+        title: "previews a targeted run with the rules of the workers that it selects",
+        start,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const onlyW2 = { ...WITHOUT_W1, per: { w2: withRules(MOVE) } };
+            assert.match(await scene.preview(onlyW2, { targets: ["c1", "w1", "w2", "w3"] }), SAME_COMMIT);
+            for (const options of [{ targets: ["c1", "w1", "w2"] }, { excludes: ["w3"] }]) {
+                assert.equal(await scene.preview(onlyW2, options), "");
+                assert.match(scene.warnings, /data-db-0 would be moved/);
+            }
+            await scene.up(onlyW2, { excludes: ["w3"] });
+            assertMoved(scene, db);
+        },
+    },
+    {
+        title: "fails the preview if a worker that is declared after an await lacks the rule",
+        start,
+        async play(scene) {
+            const late = { pools: { pool: "w3" } };
+            assert.equal(await runWithLate(scene, "up", { pools: { pool: "w1 w2" } }, late), "");
+            scene.apps.add(DB);
+            const early = { ...deleteW1(MOVE), pools: { pool: "w2" } };
+            assert.match(await runWithLate(scene, "preview", early, late), SAME_COMMIT);
+            assert.equal(await runWithLate(scene, "preview", early, { ...deleteW1(MOVE), ...late }), "");
+        },
+    },
+    {
+        title: "follows the rules of the remaining workers if all of them are declared after an await",
+        start,
+        async play(scene) {
+            assert.equal(await runWithLate(scene, "up", { pools: { pool: "w1" } }, WITHOUT_W1), "");
+            const db = scene.apps.add(DB);
+            assert.match(await runWithLate(scene, "preview", { pools: {} }, WITHOUT_W1), SAME_COMMIT);
+            assert.equal(await runWithLate(scene, "preview", { pools: {} }, deleteW1(MOVE)), "");
+            assert.match(scene.warnings, /data-db-0.*would be moved if the remaining nodes/);
+            assert.equal(await runWithLate(scene, "up", { pools: {} }, deleteW1(MOVE)), "");
+            assertMoved(scene, db);
+        },
+    },
+    {
+        title: "advises an earlier run if a stored rule keeps the volume's pod on the node",
+        start: { ...start, all: withRules({ selector: "app=db", pods: "skip" }) },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const refusal = await scene.preview(deleteW1(MOVE));
+            const [, rule] = /To evict that pod, revert the change, put `(.*?)` first/.exec(refusal) ?? [];
+            await scene.up({ args: { pool: withRules(parse(rule ?? assert.fail(refusal)) as DrainRule) } });
+            await scene.up(deleteW1(MOVE));
+            assertMoved(scene, db);
+        },
+    },
+    {
+        title: "fails the preview if the only target has a taint, unless the run removes that taint",
+        start: { ...start, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const tainted = { taints: ["gpu=yes:NoSchedule"] };
+            await scene.up({ per: { w2: tainted } });
+            const db = scene.apps.add(DB);
+            const program = { ...deleteW1(MOVE), pools: { pool: "w2" } };
+            assert.match(await scene.preview({ ...program, per: { w2: tainted } }), /is blocked.*w2 has a taint/);
+            assert.equal(await scene.preview({ ...program, pools: { pool: "w2 w4" }, per: { w2: tainted } }), "");
+            assert.equal(await scene.preview(program), "");
+            await scene.up(program);
+            assertMoved(scene, db);
+        },
+    },
+    {
+        title: "fails the preview if the only target is wiped, and advises the refresh that rebuilds it",
+        start: { ...start, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            resetK0s(scene.sim.getHost("w2"));
+            await scene.wait(600);
+            const program = { ...deleteW1(MOVE), pools: { pool: "w2" } };
+            const advice = /k0s was wiped from w2: run `pulumi up --refresh`/;
+            assert.match(await scene.preview(program), advice);
+            assert.match(await scene.tryUp(program), advice);
+            assert.equal(await scene.preview(program, { refresh: true }), "");
+            await scene.up(program, { refresh: true });
+            assert.deepEqual([scene.erased, db.serving], [["w2", "w1"], 1]);
         },
     },
     {
