@@ -26,6 +26,7 @@ import { waitForContainerd } from "../stages/files/containerd-restart";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { type SavedDropIns, saveDropIns } from "../stages/files/saved-drop-ins";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireWritesAfterReload } from "../stages/health/writes";
 import { recordCommandsDone } from "../stages/maintenance/progress";
@@ -41,6 +42,7 @@ import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
 import { retireOldBundles } from "../stages/upgrade/image-bundles";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
+import { requireCriOrRollBack } from "./drop-in-rollback";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
@@ -85,21 +87,27 @@ type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => 
 
 const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> = {
     // Writes the `files` input to the host.
-    files: ({ hostFacts }, { changes, isResumed }) => [
-        (operation) => saveRestorePoint(operation, changes.previous),
-        step(syncManifests, { isJoin: false }),
-        writeManagedFiles,
-        requireWritesAfterReload,
-        // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
-        // callback keeps the files of the last successful run if the settings change, because the old settings may
-        // refer to those files.
-        isResumed && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
+    files: (operation, { changes, isResumed, sequence }) => {
         // If k0s is running, it restarts containerd when a containerd drop-in changes.
-        changes.dropIns && [
-            step(removeOldDropIns, changes),
-            hostFacts.status.state === "responding" && waitForContainerd,
-        ],
-    ],
+        const restartsContainerd = changes.dropIns && operation.hostFacts.status.state === "responding";
+        // A maintenance may have yet to install what the new drop-in needs, such as a snapshotter.
+        const checksCri = restartsContainerd && !hasChange(sequence, "commands", "reboot");
+        const oldDropIns = new StepResult<SavedDropIns | undefined>(undefined);
+        return [
+            () => saveRestorePoint(operation, changes.previous),
+            checksCri && (async () => (oldDropIns.value = await saveDropIns(operation))),
+            step(syncManifests, { isJoin: false }),
+            writeManagedFiles,
+            requireWritesAfterReload,
+            // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
+            // callback keeps the files of the last successful run if the settings change, because the old settings may
+            // refer to those files.
+            isResumed && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
+            changes.dropIns && step(removeOldDropIns, changes),
+            restartsContainerd && waitForContainerd,
+            checksCri && step(requireCriOrRollBack, oldDropIns),
+        ];
+    },
     // Upgrades k0s, or rolls back an unfinished upgrade.
     version: (_, context) => step(changeVersion, context),
     // Runs the user's `maintenance.commands`, such as OS patches.

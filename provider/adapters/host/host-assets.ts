@@ -10,6 +10,8 @@ export interface HostAssets {
     listFiles(directory: string, deadline: Deadline): Promise<readonly string[]>;
     /** Lists the images in the containerd of the running k0s. Fails if containerd is unreachable. */
     listImages(k0sPath: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages>;
+    /** Asks the containerd of the running k0s whether it has loaded the plugin that serves the kubelet. */
+    criStatus(k0sPath: string, deadline: Deadline): Promise<CriStatus>;
     /** Creates missing directories, owned by root, parents first. */
     makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void>;
     /** Sets owner, group and mode. Fails if the host does not know a user or group name. */
@@ -73,6 +75,8 @@ export interface DropInTrial {
     readonly configVersion: number;
     readonly content: string;
 }
+
+export type CriStatus = "loaded" | "failed" | "unreachable";
 
 export interface HostImages {
     readonly names: readonly string[];

@@ -4,6 +4,7 @@ import { parseJsonObject, stringify } from "../../model/raw-object";
 import {
     absentFileFacts,
     type AccountNames,
+    type CriStatus,
     type DropInTrial,
     type FileFacts,
     type HostAssets,
@@ -19,6 +20,8 @@ import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 
 /** A line from describe-files.sh: `<kind> <mode> <user> <group> <sha256 or -> <size> <mtime>`. */
 const FILE_FACTS_PATTERN = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
+/** A row of `ctr plugins list`: `<type> <ID> <platforms> <status>`. It is the same in containerd 1 and 2. */
+const LOADED_CRI_PATTERN = /^io\.containerd\.grpc\.v1 +cri +\S+ +ok *$/m;
 const NUMERIC_ID = /^\d+$/;
 
 /** Manages the files, SELinux labels and services that a node needs besides k0s, by running scripts over SSH. */
@@ -55,6 +58,12 @@ export class SshHostAssets implements HostAssets {
                 bundleTimesPerImage.some((times) => times.get(path) === Number(output[index])),
             ),
         };
+    }
+
+    async criStatus(k0sPath: string, deadline: Deadline): Promise<CriStatus> {
+        const output = await this.run("list-plugins", { K0S: k0sPath }, "listing containerd's plugins", deadline);
+        if (output.toString().trim() === "") return "unreachable";
+        return LOADED_CRI_PATTERN.test(output.toString()) ? "loaded" : "failed";
     }
 
     async makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void> {

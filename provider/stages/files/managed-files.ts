@@ -15,6 +15,7 @@ import { posix } from "node:path";
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
+import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { sha256OfFile } from "../../adapters/local/file-checksum";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import { encryptionFileOf } from "../../decide/declared/config";
@@ -145,7 +146,8 @@ export const removeManagedFiles = onlyIf(
             const pathsInUse = await bundlesInUse(operation, obsoletePaths, deadline);
             const pathsToRemove = obsoletePaths.filter((path) => !pathsInUse.includes(path));
             if (pathsToRemove.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
-            const parents = pathsToRemove.flatMap(parentDirectories);
+            // A running k0s would not watch this directory again, and so would ignore later drop-ins.
+            const parents = pathsToRemove.flatMap(parentDirectories).filter((path) => path !== CONTAINERD_DROP_IN_DIR);
             const directories = (getCreatedItems(operation)?.directories ?? []).filter((path) =>
                 parents.includes(path),
             );

@@ -28,6 +28,27 @@ chmod +x /run/fake/k0s`;
         });
     });
 
+    it("reports containerd's CRI plugin as loaded, failed or unreachable", async () => {
+        const statusWith = (commands: string) => {
+            const setup = `cat >/run/fake/k0s <<'END OF K0S'
+#!/bin/sh
+[ "$*" = 'ctr plugins list' ] || exit 2
+echo 'TYPE                     ID         PLATFORMS      STATUS    '
+echo 'io.containerd.cri.v1     runtime    linux/amd64    ok        '
+${commands}
+END OF K0S
+chmod +x /run/fake/k0s`;
+            return new SshHostAssets("host", async (name, values) =>
+                Buffer.from(runInNamespace(name, values, setup, ":").stdout),
+            ).criStatus("/run/fake/k0s", Deadline.after(1000));
+        };
+        assert.equal(await statusWith("echo 'io.containerd.grpc.v1    cri        -              ok     '"), "loaded");
+        assert.equal(await statusWith("echo 'io.containerd.grpc.v1    cri        -              error  '"), "failed");
+        // `disabled_plugins` removes the row.
+        assert.equal(await statusWith(":"), "failed");
+        assert.equal(await statusWith("exit 1"), "unreachable");
+    });
+
     it("uploads into the directory for partial files, and removes what a killed upload left there", () => {
         const partial = "/run/images/.pulumi-mke-partial";
         const setup = `mkdir -p ${partial}; : >${partial}/.pulumi-mke-upload-killed`;

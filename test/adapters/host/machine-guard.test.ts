@@ -174,6 +174,7 @@ describe("the guard of an operation", () => {
             "describe-files",
             "list-files",
             "list-images",
+            "list-plugins",
             "list-listeners",
             "unknown-names",
             "check-flags",

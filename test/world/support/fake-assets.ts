@@ -45,6 +45,7 @@ export function fakeAssets(
         listFiles: async (directory) =>
             filesUnder(directory).filter((path) => path.slice(directory.length + 1).split("/").length <= 2),
         listImages: async (_k0s, paths) => ({ names: [], importedBundles: paths.filter((path) => files.has(path)) }),
+        criStatus: async () => "loaded",
         makeDirectories: async (directories) =>
             directories.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
         setOwnerAndMode: async (paths) =>

@@ -6,6 +6,8 @@ import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 /** The content of a bundle that k0s cannot import. k0s imports every other bundle immediately. */
 export const CORRUPT_BUNDLE = "not an image archive";
+/** With this setting in a drop-in, containerd exits at its start. */
+export const UNUSABLE_SOCKET = '[ttrpc]\naddress = "/proc/containerd.sock"\n';
 const BUNDLE_DIRECTORY = "/var/lib/k0s/images";
 
 export const MANAGED_FILE_SCRIPTS = {
@@ -46,6 +48,16 @@ export const MANAGED_FILE_SCRIPTS = {
                 return `${files.text(path)} io.k0sproject.ocibundle-paths=${sources}`;
             });
         return [...bundles.map(mtimeOf).map(String), ...imageRows];
+    },
+
+    /** Of the settings with which the CRI plugin does not load, only `mirrors` beside `config_path` is simulated. */
+    "list-plugins"({ files, units }) {
+        const settings = pathsIn(files, "/etc/k0s/containerd.d")
+            .map((path) => files.text(path))
+            .join("\n");
+        if (units.daemon === undefined || settings.includes(UNUSABLE_SOCKET)) return [];
+        const isInvalid = settings.includes("mirrors") && settings.includes("config_path");
+        return [`io.containerd.grpc.v1    cri    -    ${isInvalid ? "error" : "ok"}    `];
     },
 
     "make-directories"({ files }, args): undefined {
