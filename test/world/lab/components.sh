@@ -1,23 +1,27 @@
 #!/bin/bash
-# Builds etcd, etcdctl and the Kubernetes binaries for a k0s without embedded binaries, from their Go modules, into DIR.
-#   components.sh DIR [NAME...]      NAME: etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet
+# Builds etcd, etcdctl, containerd and the Kubernetes binaries for a k0s without embedded binaries, from their Go modules, into DIR.
+#   components.sh DIR [NAME...]      NAME: etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet containerd
+# containerd includes its shim. It is a default from Kubernetes 1.36 on; an older k0s runs Debian's containerd.
 # Optional names: openrc (Debian's packages, unpacked in DIR/openrc), openssh (from conda-forge, in DIR/openssh), and for the
 # default cluster kube-proxy, konnectivity-server, konnectivity-agent, coredns and traefik (the last two from conda-forge).
 # packaged-kube-apiserver takes kube-apiserver from conda-forge, whose release is older than the lab needs.
-# K8S_VERSION, ETCD_VERSION and KONNECTIVITY_VERSION select the releases. Binaries that exist in DIR are not rebuilt.
-# With an empty cache on 2 cores, etcd takes 45 s, kube-apiserver 4 min, and the other Kubernetes binaries 2 min.
+# K8S_VERSION, ETCD_VERSION, CONTAINERD_VERSION and KONNECTIVITY_VERSION select the releases. Binaries that exist in DIR are not rebuilt.
+# With an empty cache on 2 cores, etcd takes 45 s, kube-apiserver 4 min, the other Kubernetes binaries 2 min, and containerd 3 min.
 set -euo pipefail
-[ $# -ge 1 ] || { sed -n 2,8p "$0"; exit 2; }
+[ $# -ge 1 ] || { sed -n 2,9p "$0"; exit 2; }
 mkdir -p "$1"
 DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.36.3} ETCD=${ETCD_VERSION:-3.6.14} KONNECTIVITY=${KONNECTIVITY_VERSION:-0.36.0}
+CONTAINERD=${CONTAINERD_VERSION:-2.3.3} minor=${K8S#1.}
 shift
 W=$(mktemp -d)
 trap 'rm -rf "$W"' EXIT
 mkdir "$W/out"
 export CGO_ENABLED=0 GOFLAGS=-buildvcs=false
 
-etcd=() kube=() konnectivity=() conda=() apiserver="" openrc="" openssh=""
-for n in "${@:-etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet}"; do
+defaults="etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet"
+[ "${minor%%.*}" -lt 36 ] || defaults+=" containerd"
+etcd=() kube=() konnectivity=() conda=() apiserver="" containerd="" openrc="" openssh=""
+for n in "${@:-$defaults}"; do
   for m in $n; do
     [ ! -e "$DIR/$m" ] || continue
     case $m in
@@ -26,6 +30,7 @@ for n in "${@:-etcd etcdctl kube-apiserver kube-controller-manager kube-schedule
       kube*) kube+=("$m") ;;
       konnectivity-server | konnectivity-agent) konnectivity+=("${m#*-}") ;;
       coredns | traefik) conda+=("$m") ;;
+      containerd) containerd=yes ;;
       openrc) openrc=yes ;;
       openssh) openssh=yes ;;
       *) echo "components: unknown component $m" >&2; exit 2 ;;
@@ -76,7 +81,7 @@ if [ ${#kube[@]} -gt 0 ]; then
     echo ')'
   } > tools.go
   quiet go mod tidy
-  V=k8s.io/component-base/version minor=${K8S#1.}
+  V=k8s.io/component-base/version
   for n in "${kube[@]}"; do
     build "k8s.io/kubernetes/cmd/$n" "$n" -tags providerless \
       -ldflags "-s -w -X $V.gitVersion=v$K8S -X $V.gitMajor=1 -X $V.gitMinor=${minor%%.*}"
@@ -90,6 +95,17 @@ if [ ${#konnectivity[@]} -gt 0 ]; then
   printf 'module lab\n\ngo 1.26.0\n\nrequire %s v%s\n\nreplace %s => %s v%s\n' \
     "$module" "$KONNECTIVITY" "$module/konnectivity-client" "$module/konnectivity-client" "$KONNECTIVITY" > go.mod
   for n in "${konnectivity[@]}"; do build "$module/cmd/$n" "konnectivity-$n" -mod=mod -ldflags '-s -w'; done
+fi
+
+if [ -n "$containerd" ]; then
+  mkdir -p "$W/containerd"
+  cd "$W/containerd"
+  module=github.com/containerd/containerd/v2
+  printf 'module lab\n\ngo 1.26.0\n\nrequire %s v%s\n' "$module" "$CONTAINERD" > go.mod
+  flags=(-mod=mod -ldflags "-s -w -X $module/version.Version=$CONTAINERD")
+  # The shim comes first, because a later run skips both binaries if containerd exists.
+  build "$module/cmd/containerd-shim-runc-v2" containerd-shim-runc-v2 -tags urfave_cli_no_docs,no_grpc "${flags[@]}"
+  build "$module/cmd/containerd" containerd -tags urfave_cli_no_docs "${flags[@]}"
 fi
 
 if [ ${#conda[@]} -gt 0 ]; then
