@@ -298,7 +298,7 @@ export const RECONFIGURE = "reinstall";
 /** What a node ran before its upgrade began. */
 export interface UpgradeOrigin {
     readonly version: string;
-    /** SHA-256, by path, of the executables that k0s had extracted. Absent if any of those files was missing. */
+    /** SHA-256, by path, of the executables that k0s had extracted. Absent within a minor version, or if any of those files was missing. */
     readonly executables?: Readonly<Record<string, string>>;
 }
 

@@ -64,6 +64,28 @@ describe("reverting a failed update", function () {
         world.sim.assertInvariants();
     });
 
+    it("hashes k0s's executables only once a failed patch upgrade is pointed at the next minor version", async () => {
+        world = await TestCluster.start(["c2", "c3"], { k0s: PREVIOUS_MINOR });
+        const { sim } = world;
+        const countHashes = (): number => sim.events.filter(({ detail }) => detail === "sha256").length;
+        const { id, outs } = await world.create("c2");
+        const upgrade = (version: string, olds: RawObject): Promise<RawObject> =>
+            world.update("c2", id, olds, { ...upgradeTo(sim, version), timeouts: { ready: 3, api: 5 } });
+        const { failingScripts } = sim.getHost("c2");
+        failingScripts.set("swap-binary", "read-only file system");
+        const failed = await outputsAfterFailure(upgrade("v1.35.3+k0s.0", outs), /rollout has stopped/);
+        assert.equal(countHashes(), 0);
+
+        newRun();
+        failingScripts.clear();
+        sim.onEvent(({ detail }) => detail === "swap-binary" && breakDropIn("c2")());
+        await assert.rejects(upgrade(K0S_VERSION, failed), /rollout has stopped/);
+        newRun();
+        sim.onEvent(undefined);
+        const { drift } = await world.update("c2", id, failed, upgradeTo(sim, PREVIOUS_MINOR));
+        assert.deepEqual([drift, runningVersion(sim.getHost("c2"))], [[], PREVIOUS_MINOR]);
+    });
+
     it("refuses to roll back a controller whose newer etcd may have run, and resumes as advised", async () => {
         world = await TestCluster.start(["c2", "c3"], { k0s: PREVIOUS_MINOR });
         const c2 = world.sim.getHost("c2");

@@ -1,4 +1,4 @@
-import type { HostFacts } from "../../model/host";
+import type { HostFacts, UpgradeOrigin } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { parseVersion } from "../../model/versions/k0s-version";
 import { upgradeTarget } from "../../model/versions/upgrade";
@@ -41,13 +41,24 @@ export function planRollback(
     const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
     if (desiredVersion !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;
-    if (parseVersion(from)?.minor === parseVersion(change.to)?.minor)
-        return { ...change, expectedChecksums: undefined };
+    if (isSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
     const { executables } = origin;
     if (isRunning) return refuseRollback(change, `k0s ${from} has already started`);
     return executables === undefined
         ? refuseRollback(change, `nothing proves that k0s ${from} never started`)
         : { ...change, expectedChecksums: executables };
+}
+
+/**
+ * Whether an upgrade must record the checksums of `origin` now. Only a rollback across minor versions reads them, and
+ * they prove nothing once another minor version has been installed.
+ */
+export function needsChecksums(origin: UpgradeOrigin, { from, to }: VersionChange): boolean {
+    return origin.executables === undefined && isSameMinor(from, origin.version) && !isSameMinor(to, origin.version);
+}
+
+function isSameMinor(version: string, other: string): boolean {
+    return parseVersion(version)?.minor === parseVersion(other)?.minor;
 }
 
 export function refuseRollback({ from, to }: VersionChange, reason: string): Refusal {

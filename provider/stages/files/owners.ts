@@ -19,7 +19,8 @@ export async function refuseUnknownOwners(
     stage: string,
     deadline: Deadline,
 ): Promise<void> {
-    if (paths.length === 0) return;
+    // Every host has root.
+    if (paths.every(({ user, group }) => user === "root" && group === "root")) return;
     const k0sUsers = listK0sUsers(operation);
     const listNonK0sOwners = (owner: "user" | "group"): string[] => [
         ...new Set(paths.map((path) => path[owner]).filter((name) => !k0sUsers.has(name))),

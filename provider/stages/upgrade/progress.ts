@@ -7,6 +7,7 @@
  */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { needsChecksums } from "../../decide/upgrade/plan-rollback";
 import type { Upgrade, VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/upgrade/controller-versions";
 import { unfinishedUpdatesOnNode } from "../../decide/rollout/unfinished-update";
@@ -34,7 +35,8 @@ export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
+    async (operation: HostOperation, upgrade: Upgrade, deadline: Deadline) => {
+        const { from, to, binary } = upgrade;
         const { heldLock, kind } = operation;
         await heldLock.assertHeld();
         // An upgrade saves the old binary at `previousBinaryPath`, for a rollback. Unless this upgrade is being
@@ -43,10 +45,9 @@ export const recordUpgrade = stage(
             await operation.target.removeFiles([previousBinaryPath(binary)], deadline);
         const existingRecord = ownershipMarkerOf(operation.hostFacts)?.operation;
         // `origin` describes the node before the upgrade, for a rollback. A resumed upgrade keeps the recorded one.
-        const origin =
-            existingRecord?.kind === "upgrade"
-                ? existingRecord.origin
-                : await readPreUpgradeState(operation, from, deadline);
+        let origin = existingRecord?.kind === "upgrade" ? existingRecord.origin : { version: from };
+        if (origin !== undefined && needsChecksums(origin, upgrade))
+            origin = await readPreUpgradeState(operation, origin.version, deadline);
         await writeHostMarker(
             operation,
             { ...buildOperationRecord(operation, "upgrade"), ...omitUndefined({ origin }) },
