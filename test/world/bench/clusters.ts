@@ -8,6 +8,7 @@ import { Document } from "yaml";
 import { startBalancer } from "../lab/balancer";
 import {
     addMachine,
+    bundleOf,
     DEFAULT_FLAGS,
     defaultConfig,
     defaultProgram,
@@ -28,6 +29,8 @@ import {
     GATEWAY,
     type Machine,
     placeImage,
+    runOn,
+    upload,
     w1,
     w2,
 } from "../lab/machines";
@@ -41,6 +44,8 @@ export interface BenchCluster {
     readonly boot: (machine: Machine) => Promise<void>;
     /** Returns the binary together with the image bundle that its system pods need, if any. */
     readonly releaseOf: (k0s: K0sBinary) => Promise<Release>;
+    /** Runs before each upgrade, and is not timed. */
+    readonly prepareUpgrade?: (k0s: K0sBinary) => Promise<void>;
     readonly program: (release: Release) => PulumiFn;
     /** The k0s configuration and the flags with which k0sctl installs the same cluster. */
     readonly k0sConfig: unknown;
@@ -84,6 +89,27 @@ export async function defaultCluster(): Promise<BenchCluster> {
         controllerFlags: DEFAULT_FLAGS,
         podsPerNode: ["nllb", "kube-proxy", "kube-router", "konnectivity-agent"].length,
         servesClients: true,
+    };
+}
+
+/**
+ * The default cluster as most users upgrade it: no tool copies images, and k0s imports none when it restarts. The lab
+ * has no registry, so the nodes get each version's images in advance, which is a pull that takes no time.
+ */
+export async function preloadedCluster(firstK0s: K0sBinary): Promise<BenchCluster> {
+    const firstBundle = await bundleOf(firstK0s);
+    return {
+        ...(await defaultCluster()),
+        title: "preloaded cluster",
+        boot: (machine) => addMachine(machine).then(() => placeImage(machine, firstBundle)),
+        releaseOf: (k0s) => Promise.resolve({ k0s, files: {} }),
+        async prepareUpgrade(k0s) {
+            const [bundle, copy] = [await bundleOf(k0s), "/var/lib/k0s/preload.tar"];
+            for (const machine of [...MACHINES.controllers, ...MACHINES.workers]) {
+                await upload(machine, bundle, copy);
+                await runOn(machine, `k0s ctr images import ${copy} && rm -f ${copy} /var/lib/k0s/images/*.tar`);
+            }
+        },
     };
 }
 

@@ -11,42 +11,32 @@ import { binaryAt, binaryIn } from "../lab/from-blank";
 import { c1 } from "../lab/machines";
 import { ApiWriter } from "../lab/api-writer";
 import { findPulumi } from "../support/find-pulumi";
-import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
+import {
+    type BenchCluster,
+    defaultCluster,
+    minimalCluster,
+    onBlankMachines,
+    preloadedCluster,
+    withLab,
+} from "./clusters";
 import { type Installer, k0sctlInstaller, pulumiInstaller, scriptInstaller, waitUntilAllReady } from "./installers";
 import { secondsOf } from "./measure";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { withEngine } from "./setup";
-import { type Figure, maximum, median, minimum, notMeasured, ratio, withoutGoal } from "./figures";
+import { type Figure, notMeasured } from "./figures";
+import {
+    type BaselineResults,
+    type ClusterKind,
+    K0SCTL_GOALS,
+    lifecycleFigures,
+    type RunResult,
+    SCRIPT_GOALS,
+} from "./lifecycle-figures";
 import { floorTable, upgradeFloor } from "./upgrade-floor";
 import { recordUpgrade } from "./upgrade-recorder";
 
-type ClusterKind = "minimal" | "default";
-
-/** The highest acceptable multiples of a baseline's times. */
-type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
-
-const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
-    minimal: { bootstrap: 1, upgrade: 1.2, longestGap: 1 },
-    default: { bootstrap: 1, upgrade: 1.2, longestGap: 1 },
-};
-const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
-const FLOOR_GOAL = { maxRatio: 1.15, baselineName: "k0s and the pods", unit: "s" };
-
-/** The times are in seconds. */
-interface RunResult {
-    readonly bootstrap: number;
-    readonly upgrade: number;
-    readonly floor: number;
-    /** The longest time between two successful API writes during the upgrade. */
-    readonly longestGap: number;
-    /** The number of API writes and of client pods' requests during the upgrade. */
-    readonly requests: number;
-    readonly failedRequests: number;
-}
-
-interface Baseline {
+interface Baseline extends BaselineResults {
     readonly installer: Installer;
-    readonly goals: Goals;
     readonly runs: RunResult[];
 }
 
@@ -62,13 +52,17 @@ export async function benchLifecycle(kind: ClusterKind, runs: number, upgrades?:
     const title = `bootstrap and upgrade of the ${kind} cluster`;
     if (oldK0s === undefined || newK0s === undefined || cli === undefined)
         return notMeasured(title, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
-    if (kind === "default" && kubeRouter === undefined) return notMeasured(title, "KUBE_ROUTER_BINARY");
+    if (kind !== "minimal" && kubeRouter === undefined) return notMeasured(title, "KUBE_ROUTER_BINARY");
     // Only the debug log has a line for every stage, which the table of stages needs.
     process.env[LOG_VARIABLE] = "debug";
     return withLab(async (folder) => {
         // Without k0sctl, the baseline is a script, which cannot set up node-local load balancing.
         const nodeLocal = k0sctl !== undefined;
-        const cluster = kind === "default" ? await defaultCluster() : await minimalCluster(folder, { nodeLocal });
+        const cluster = await {
+            minimal: () => minimalCluster(folder, { nodeLocal }),
+            default: defaultCluster,
+            preloaded: () => preloadedCluster(oldK0s),
+        }[kind]();
         const baseline = baselineFor(kind, cluster, k0sctl);
         const oldRelease = await cluster.releaseOf(oldK0s);
         const newReleases = await Promise.all(targets.map((k0s) => cluster.releaseOf(k0s)));
@@ -99,40 +93,6 @@ function baselineFor(kind: ClusterKind, cluster: BenchCluster, k0sctl: string | 
         : undefined;
 }
 
-function lifecycleFigures(title: string, runs: readonly RunResult[], baseline: Baseline | undefined): Figure[] {
-    const compare = (label: string, field: keyof Goals): Figure => {
-        const [name, seconds] = [`${title}: ${label}`, median(runs, field)];
-        if (baseline === undefined) return withoutGoal(name, `${seconds.toFixed(1)} s`, "K0SCTL_BINARY is not set");
-        const goal = { maxRatio: baseline.goals[field], baselineName: baseline.installer.name, unit: "s" };
-        const figure = ratio(name, seconds, median(baseline.runs, field), goal);
-        const rangeOf = (samples: readonly RunResult[]) =>
-            ` (${minimum(samples, field).toPrecision(3)} to ${maximum(samples, field).toPrecision(3)} s)`;
-        return {
-            ...figure,
-            measured: figure.measured + rangeOf(runs),
-            baseline: figure.baseline + rangeOf(baseline.runs),
-        };
-    };
-    return [
-        compare("bootstrap", "bootstrap"),
-        compare("upgrade", "upgrade"),
-        ratio(`${title}: upgrade against its floor`, median(runs, "upgrade"), median(runs, "floor"), FLOOR_GOAL),
-        compare("longest gap between writes in the upgrade", "longestGap"),
-        {
-            name: `${title}: failed requests in all upgrades`,
-            measured: describeFailures(runs),
-            baseline: baseline === undefined ? "" : `${baseline.installer.name}: ${describeFailures(baseline.runs)}`,
-            goal: "0",
-            isMet: runs.every(({ failedRequests }) => failedRequests === 0),
-        },
-    ];
-}
-
-function describeFailures(runs: readonly RunResult[]): string {
-    const sum = (field: keyof RunResult) => runs.reduce((total, run) => total + run[field], 0);
-    return `${sum("failedRequests")} of ${sum("requests")}`;
-}
-
 /** Bootstraps the cluster, and upgrades it to each release in turn. Returns one result for each upgrade. */
 async function bootstrapAndUpgrade(
     installer: Installer,
@@ -144,6 +104,7 @@ async function bootstrapAndUpgrade(
     if (cluster.servesClients) await Clients.start(c1, cluster.layout.workers);
     const results: RunResult[] = [];
     for (const to of targets) {
+        await cluster.prepareUpgrade?.(to.k0s);
         results.push({ bootstrap, ...(await measureUpgrade(installer, cluster, to)) });
         console.error(`${installer.name}: ${JSON.stringify(results.at(-1))}`);
     }

@@ -21,7 +21,8 @@ const OLD_LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], isKeyedBy
 const NEW_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [c4, c5, c6] };
 const COMBINED_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [...OLD_LAYOUT.controllers, ...NEW_LAYOUT.controllers] };
 
-const GOAL = { maxRatio: 1, baselineName: "k0sctl apply", unit: "s" };
+/** The highest acceptable multiples of k0sctl's times. */
+const GOALS = { seconds: 0.7, longestGap: 1 };
 
 interface ReplacementSteps {
     readonly bootstrap: () => Promise<unknown>;
@@ -44,8 +45,12 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
     });
     const pulumiRuns = results.map((run) => run.pulumi);
     const k0sctlRuns = results.map((run) => run.k0sctl);
-    const compare = (name: string, field: "seconds" | "longestGap") =>
-        ratio(name, median(pulumiRuns, field), median(k0sctlRuns, field), GOAL);
+    const compare = (name: string, field: keyof typeof GOALS) =>
+        ratio(name, median(pulumiRuns, field), median(k0sctlRuns, field), {
+            maxRatio: GOALS[field],
+            baselineName: "k0sctl apply",
+            unit: "s",
+        });
     return [
         compare("replacing three controllers", "seconds"),
         compare("longest gap between writes in the replacement", "longestGap"),

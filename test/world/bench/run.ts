@@ -49,6 +49,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     files: async () => benchHostsFiles(),
     lifecycle: ({ runs, upgrades }) => benchLifecycle("minimal", runs, upgrades),
     default: ({ runs, upgrades }) => benchLifecycle("default", runs, upgrades),
+    preloaded: ({ runs, upgrades }) => benchLifecycle("preloaded", runs, upgrades),
     replace: ({ runs }) => benchReplacement(runs),
     overlap: ({ runs }) => benchOverlap(runs),
     real: ({ runs }) => benchRealHosts(runs),
