@@ -5,12 +5,14 @@
  * commands and a reboot) can break the node. Such a change runs as a "turn", this node's part of a rolling update, and
  * has steps in every phase. `false` and `undefined` are skipped, and `step(f, x)` calls `f(operation, x)`.
  */
+import { isDeepStrictEqual } from "node:util";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
-import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/rollout/change-sequence";
+import { causesDisruption, blockingWorkOf, hasChange, withoutRepairs } from "../decide/rollout/change-sequence";
 import { listExemptChecks } from "../decide/settings/cluster-checks";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { settleEffects } from "../effects";
+import { imageBundlesOf } from "../model/machine/image-bundles";
 import { optionsOf } from "../model/options/defaults";
 import { findNodeByName } from "../model/membership/node-lookup";
 import type { TurnKind } from "../model/rollout/rollout-turn";
@@ -86,7 +88,10 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         recording: [
             needsTurn && step(beginTurn, update, blockingWork),
             step(protectReleases, reconfigure.value?.charts ?? []),
-            isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value),
+            isOnTrial &&
+                trial.captureFrom(beginClusterTrial, reconfigure.value, {
+                    changesImages: changesImages(operation, update),
+                }),
         ],
         draining: needsTurn && drain && step(drainInSlot, { isUpdate: true }),
         changing: [update.stopsK0s && step(runStopHooks, trial), step(changeNode, update, verification)],
@@ -110,6 +115,12 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
             update.repair.hasOpenEffects && !update.staysInMaintenance && (() => settleEffects(operation, "reverted")),
         ],
     };
+}
+
+function changesImages({ inputs }: HostOperation, { sequence, changes }: UpdateContext): boolean {
+    return (
+        hasChange(sequence, "version") || !isDeepStrictEqual(imageBundlesOf(inputs), imageBundlesOf(changes.previous))
+    );
 }
 
 /** Maintenance commands count as a restart in `stopsK0s`, but may leave k0s running. */

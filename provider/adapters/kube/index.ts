@@ -150,6 +150,8 @@ export interface KubeSystem {
     hostNetworkPodsOn(nodeName: string): Promise<readonly HostNetworkPod[]>;
     /** The pods in `kube-system`, by Node name. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
+    /** The pods in `kube-system` whose label `k8s-app` has this value. */
+    podsOfApp(app: string): Promise<readonly SystemPod[]>;
     /** Creates a pause pod that tests the Node's pod network. Does nothing if a pod of that name exists. */
     createProbePod(name: string, nodeName: string, image: string): Promise<void>;
     annotatePod(name: string, annotations: Annotations): Promise<void>;

@@ -56,6 +56,13 @@ export class SystemClient implements KubeSystem {
         return byNode;
     }
 
+    async podsOfApp(app: string): Promise<readonly SystemPod[]> {
+        const pods = await this.requester.listRaw(SYSTEM_PODS_PATH, parseSystemPod, {
+            labelSelector: `k8s-app=${app}`,
+        });
+        return pods.filter((pod) => pod !== undefined);
+    }
+
     stackObjects(): Promise<readonly StackObject[]> {
         return listStackObjects(this.requester);
     }
@@ -127,7 +134,10 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
             uptimeBeforeCrashMs: Math.max(...restarts.map(({ uptimeBeforeCrashMs }) => uptimeBeforeCrashMs)),
         }),
         fault: findPodFault(name, status),
-        ...omitUndefined({ address: podNetworkAddressOf(pod) }),
+        ...omitUndefined({
+            address: podNetworkAddressOf(pod),
+            createdAt: Date.parse(pod.object("metadata").time("creationTimestamp") ?? "") || undefined,
+        }),
         ...(phase === "Failed" && { hasFailed: true }),
     };
 }

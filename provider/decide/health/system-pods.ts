@@ -38,7 +38,7 @@ import { areTaintsTolerated } from "../workloads/volumes";
  */
 const STABLE_AFTER_MS = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
-const OVERDUE_AFTER_MS = 120_000;
+export const OVERDUE_AFTER_MS = 120_000;
 
 export interface SystemPodFacts {
     readonly node: NodeObject;

@@ -5,10 +5,10 @@
  */
 import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../model/checks/health";
 import { parseJsonObject } from "../../model/raw-object";
-import type { SystemRollout } from "../../model/checks/system-pods";
 import { failingChecks, nonPassingChecks } from "../health/health";
 import type { SettingChange } from "../../model/settings/changes";
 import { AGENT_PORT, LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
+import { AGENT_ROLLOUT, type AgentObservation } from "./agent-rollout";
 
 /** Only the holder of this Lease applies k0s's manifests. */
 export const LEADER_LEASE = "k0s-endpoint-reconciler";
@@ -19,14 +19,11 @@ export interface Renewal {
     readonly durationSeconds: number;
 }
 
-export interface ClusterObservation {
+export interface ClusterObservation extends AgentObservation {
     /** By the name of the check. */
     readonly leases: Readonly<Record<string, Renewal>>;
-    readonly rollouts: readonly SystemRollout[];
     readonly lookups: NodeHealth;
     readonly dnsConfigVersion: string | undefined;
-    /** The API server's time, in milliseconds since 1970. */
-    readonly now: number;
 }
 
 /** With `earlier`, each Lease must have been renewed since that observation, because a Lease outlasts its holder. */
@@ -64,7 +61,7 @@ export function findUnsteadyChecks(samples: readonly NodeHealth[]): NodeHealth {
 export function listExemptChecks(changes: readonly SettingChange[]): string[] {
     const names = changes.flatMap(({ name, effect }) => (name === AGENT_PORT && effect !== "workers" ? [] : name));
     const exemptions: Readonly<Record<string, readonly string[]>> = {
-        "DaemonSet/konnectivity-agent": [LOCAL_BALANCER, AGENT_PORT, "--disable-components[konnectivity-server]"],
+        [AGENT_ROLLOUT]: [LOCAL_BALANCER, AGENT_PORT, "--disable-components[konnectivity-server]"],
         "Lease/kube-scheduler": ["--disable-components[kube-scheduler]", "spec.scheduler.extraArgs.leader-elect"],
         "Lease/kube-controller-manager": [
             "--disable-components[kube-controller-manager]",
@@ -88,14 +85,17 @@ export interface ClusterBaseline {
     readonly dnsConfigVersion: string | undefined;
     /** The ID of the operation that applies the change. */
     readonly operationId: string;
+    /** No edit on trial concerns konnectivity, images or networking, so one new agent that is Ready stands for all. */
+    readonly acceptsOneAgent: boolean;
 }
 
 export function parseClusterBaseline(annotation: string | undefined): ClusterBaseline | undefined {
-    const { tolerated, dnsConfigVersion, operationId } = parseJsonObject(annotation);
+    const { tolerated, dnsConfigVersion, operationId, acceptsOneAgent } = parseJsonObject(annotation);
     if (!Array.isArray(tolerated) || typeof operationId !== "string") return undefined;
     return {
         tolerated: tolerated.map(String),
         operationId,
+        acceptsOneAgent: acceptsOneAgent === true,
         dnsConfigVersion: typeof dnsConfigVersion === "string" ? dnsConfigVersion : undefined,
     };
 }

@@ -11,6 +11,9 @@ export const BALANCER_POD_NAME = "nllb";
 /** The short-lived pods with which pulumi-mke checks that a Node can give a pod an address. */
 export const PROBE_POD_NAME = "pulumi-mke-probe";
 
+/** The DaemonSet through whose pods the API servers reach kubelets, webhooks and Services. Also their `k8s-app` label. */
+export const KONNECTIVITY_AGENT = "konnectivity-agent";
+
 /** The DaemonSets that a node needs to be usable, each with the path of its manifest in k0s's data directory. */
 export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
     "kube-proxy": "manifests/kubeproxy/kube-proxy.yaml",
@@ -41,6 +44,8 @@ export interface SystemPod {
     readonly name: string;
     /** The name of its DaemonSet, `BALANCER_POD_NAME` or `PROBE_POD_NAME`. undefined for any other pod. */
     readonly component: string | undefined;
+    /** In milliseconds since 1970. */
+    readonly createdAt?: number;
     readonly deleting: boolean;
     /** Its Ready condition, which the node controller clears when the kubelet stops reporting. */
     readonly ready: boolean;

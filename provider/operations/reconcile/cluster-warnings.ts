@@ -2,6 +2,7 @@ import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
 import { documentPath } from "../../basics/docs-path";
 import { upgradeWarnings } from "../../decide/plans/guards";
+import { withoutRoutineRollout } from "../../decide/settings/agent-rollout";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
 import { blameApiServers } from "../../decide/health/api-server";
 import { controllerVersions } from "../../decide/upgrade/controller-versions";
@@ -72,7 +73,7 @@ async function checkClusterComponents({ run, cluster, target }: Session, facts: 
     const { nodes, helperController } = facts.cluster;
     const claim = (check: string): boolean => isFirstInRun(run, helperController.clusterId, check);
     const checkComponents = async (): Promise<NodeHealth> => {
-        const observed = await observeCluster(cluster, { nodeNames: [], sources: new Map() });
+        const observed = withoutRoutineRollout(await observeCluster(cluster, { nodeNames: [], sources: new Map() }));
         const disabled = listDisabledComponents(helperController.args ?? []).map((name) => `Lease/${name}`);
         return findHarm(clusterHealthOf({ ...observed, ...(nodes.length === 0 && { rollouts: [] }) }), disabled);
     };

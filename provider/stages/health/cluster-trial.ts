@@ -11,6 +11,14 @@ import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { namesWithEffect } from "../../model/settings/changes";
 import {
+    AGENT_ROLLOUT,
+    concernsAgents,
+    hasNewReadyAgent,
+    isRoutineRollout,
+    withoutRoutineRollout,
+    withoutWorkingRollout,
+} from "../../decide/settings/agent-rollout";
+import {
     CLUSTER_BASELINE_ANNOTATION,
     type ClusterBaseline,
     type ClusterObservation,
@@ -82,7 +90,11 @@ export async function readOpenTrial({
 export const beginClusterTrial = stage(
     "measuring the cluster's health",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, plan: ReconfigurePlan | undefined) => {
+    async (
+        operation: HostOperation,
+        plan: ReconfigurePlan | undefined,
+        { changesImages }: { readonly changesImages: boolean },
+    ) => {
         const { cluster, hostFacts, id, log } = operation;
         const { baseline: recorded, isRetry = false } = (await readOpenTrial(operation)) ?? {};
         // After a completed rollback, for example, k0s runs with settings that have passed their trial.
@@ -91,12 +103,17 @@ export const beginClusterTrial = stage(
         const { changes } = plan;
         const ownRecord = ownershipMarkerOf(hostFacts)?.operation;
         const scope = await selectScope(operation);
-        const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope, recorded);
-        const before = recorded ?? { tolerated: Object.keys(problems), dnsConfigVersion, operationId: id };
+        const exempt = listExemptChecks(changes);
+        const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope, recorded, exempt);
+        const before = recorded ?? {
+            tolerated: Object.keys(problems),
+            dnsConfigVersion,
+            operationId: id,
+            // Without changes, the restart loads an edit that is already on the host, and may be of any kind.
+            acceptsOneAgent: changes.length > 0,
+        };
         // A check that has recovered since it was recorded must pass from now on.
-        const tolerated = [
-            ...new Set([...before.tolerated.filter((check) => check in problems), ...listExemptChecks(changes)]),
-        ];
+        const tolerated = [...new Set([...before.tolerated.filter((check) => check in problems), ...exempt])];
         const harm = findHarm(problems, tolerated);
         // CoreDNS may have yet to load the Corefile of another controller's unfinished change.
         const lookupsAtRisk =
@@ -110,6 +127,7 @@ export const beginClusterTrial = stage(
         const baseline = {
             ...before,
             tolerated,
+            acceptsOneAgent: before.acceptsOneAgent && !changesImages && !concernsAgents(changes),
             ...(inherited.length === 0 && !followsRollback && { operationId: id }),
         };
         await operation.heldLock.assertHeld();
@@ -164,27 +182,36 @@ async function selectScope(operation: Operation & { readonly target?: HostView |
     return { nodeNames: nodes.map(({ name }) => name), sources, lostNames: new Set() };
 }
 
-/** Watches the cluster before the change, and for longer if the outcome of a check changes meanwhile. */
+/**
+ * Watches the cluster before the change. Watches for longer if the outcome of a check changes meanwhile, and while a
+ * rollout of konnectivity's agents has yet to show whether they work.
+ */
 async function findLastingProblems(
     operation: HostOperation,
     scope: TrialScope,
     recorded: ClusterBaseline | undefined,
+    exempt: readonly string[],
 ): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
     const first = await observeTrial(operation, scope);
     const initial = nonPassingChecks(clusterHealthOf(first));
-    const samples = [initial];
     const isWatched =
         `Lease/${LEADER_LEASE}` in first.leases || Object.keys(initial).some((check) => !check.startsWith("Node/"));
     // The watch only determines which checks are tolerated, and cannot add any to a recorded baseline.
-    let watch = Deadline.after(isWatched && recorded?.tolerated.length !== 0 ? SETTLE_TIME : 0);
+    const watch = Deadline.after(isWatched && recorded?.tolerated.length !== 0 ? SETTLE_TIME : 0);
     const longWatch = Deadline.after(UNSTEADY_WATCH_TIME);
-    while (!watch.expired) {
+    // After an unfinished change, or with settings that cut the agents off, that wait could prolong an outage.
+    const mayAwaitAgent = recorded === undefined && !exempt.includes(AGENT_ROLLOUT);
+    const observations = [first];
+    for (;;) {
+        const judged = withoutWorkingRollout(observations);
+        const samples = judged.map((observed) => nonPassingChecks(clusterHealthOf(observed)));
+        const isUnsteady = new Set(samples.map((sample) => Object.keys(sample).join())).size > 1;
+        const awaitsAgent = mayAwaitAgent && isRoutineRollout(judged.at(-1) ?? first);
+        if ((isUnsteady || awaitsAgent ? longWatch : watch).expired)
+            return { dnsConfigVersion: first.dnsConfigVersion, problems: findUnsteadyChecks(samples) };
         await sleep(POLL_INTERVAL);
-        const latest = nonPassingChecks(clusterHealthOf(await observeTrial(operation, scope)));
-        if (!isDeepStrictEqual(Object.keys(latest), Object.keys(initial))) watch = longWatch;
-        samples.push(latest);
+        observations.push(await observeTrial(operation, scope));
     }
-    return { dnsConfigVersion: first.dnsConfigVersion, problems: findUnsteadyChecks(samples) };
 }
 
 /** Waits until the cluster has passed its checks for a while, and then ends the trial. */
@@ -248,6 +275,7 @@ function watchCluster(
     const seenStates = new Set<string>();
     const chartDeadlines = new Map<string, Deadline>();
     let first: ClusterObservation | undefined;
+    let hasNewAgent = false;
     let settling: Deadline | undefined;
     let outage: Deadline | undefined;
     let dnsReload: Deadline | undefined;
@@ -260,8 +288,10 @@ function watchCluster(
             dnsReload = Deadline.after(isRecovery || isDnsPostponed ? 0 : DNS_RELOAD_TIME);
             deadline.extendTo(DNS_RELOAD_TIME + timeout);
         }
+        hasNewAgent ||= hasNewReadyAgent(observed, first.now);
+        const judged = trial.acceptsOneAgent && hasNewAgent ? withoutRoutineRollout(observed) : observed;
         // Nothing can roll out before the first Node has joined.
-        const rollouts = clusterFacts.nodes.length === 0 ? [] : observed.rollouts;
+        const rollouts = clusterFacts.nodes.length === 0 ? [] : judged.rollouts;
         const harm = findHarm(clusterHealthOf({ ...observed, rollouts }, first), trial.tolerated);
         // A DaemonSet replaces one pod at a time, so a large cluster gets more time as long as it makes progress.
         const state = JSON.stringify([

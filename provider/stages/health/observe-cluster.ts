@@ -6,11 +6,12 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
+import { findAgentRollout } from "../../decide/settings/agent-rollout";
 import { type ClusterObservation, LEADER_LEASE, type Renewal } from "../../decide/settings/cluster-checks";
 import { readField } from "../../model/settings/config-fields";
 import { type CheckOutcome, type NodeHealth, toCheckOutcome } from "../../model/checks/health";
 import { stringify } from "../../model/raw-object";
-import type { ClusterDns } from "../../model/checks/system-pods";
+import { type ClusterDns, KONNECTIVITY_AGENT } from "../../model/checks/system-pods";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 
 const LEADER_LEASES = [
@@ -38,6 +39,7 @@ export async function observeCluster(
         kube.system.rollouts(),
         kube.system.dns(),
     ]);
+    const agents = findAgentRollout(rollouts) ? await kube.system.podsOfApp(KONNECTIVITY_AGENT) : [];
     const now = kube.now();
     const leases = Object.fromEntries<Renewal>([
         ...leaders.filter((lease) => lease !== undefined).map((lease) => [`Lease/${lease.name}`, lease] as const),
@@ -49,6 +51,7 @@ export async function observeCluster(
         leases,
         heartbeats,
         rollouts,
+        agents,
         now,
         dnsConfigVersion: dns?.configVersion,
         lookups: await lookUpService(cluster, dns, sources),

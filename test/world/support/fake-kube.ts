@@ -101,6 +101,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             podsOn: async () => [],
             hostNetworkPodsOn: () => Promise.resolve([]),
             podsByNode: async () => new Map(),
+            podsOfApp: () => Promise.resolve([]),
             daemonSets: async () => [],
             rollouts: async () => [],
             stackObjects: async () => [],

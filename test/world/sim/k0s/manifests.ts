@@ -15,6 +15,7 @@ import { discardInput } from "./daemon";
 import { type ChartEntry, Helm } from "./helm";
 import { isReady, NODE_LEASES } from "./kubelet";
 import { runsProcess } from "./processes";
+import { KONNECTIVITY_AGENT } from "./system-pods";
 
 const SYSTEM = "kube-system";
 const DNS_ADDRESS = "10.96.0.10";
@@ -142,6 +143,7 @@ export class Manifests {
         const { store } = this.cluster;
         const nodes = store.list(RESOURCES.nodes);
         for (const { metadata } of store.list(RESOURCES.daemonSets, SYSTEM)) {
+            if (metadata.name === KONNECTIVITY_AGENT) continue;
             const isBroken =
                 metadata.name === "kube-proxy" && JSON.stringify(network?.kubeProxy ?? {}).includes("broken");
             const status = {

@@ -4,6 +4,8 @@ import { type NewObject, type ObjectMeta, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 
 const NAMESPACE = "kube-system";
+/** konnectivity.ts manages this DaemonSet's pods and status. */
+export const KONNECTIVITY_AGENT = "konnectivity-agent";
 /** The delay after which the kubelet retries a pod that failed to start. */
 export const POD_RETRY_SECONDS = 12;
 
@@ -19,6 +21,7 @@ export function syncSystemPods({ store, apps }: SimCluster, host: SimHost, nodeN
     for (const { metadata } of store.list(RESOURCES.daemonSets)) {
         // The simulated workload controllers in ../apps manage the pods of applications.
         if (apps.all.some(({ options }) => options.name === metadata.name)) continue;
+        if (metadata.name === KONNECTIVITY_AGENT) continue;
         const pod = systemPod(metadata, nodeName, host);
         store.delete(RESOURCES.pods, pod.metadata.name, metadata.namespace);
         store.create(RESOURCES.pods, pod);
