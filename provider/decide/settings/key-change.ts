@@ -41,7 +41,7 @@ export function listDroppedKeys(
 ): string[] {
     const stored = uses
         .filter((use) => becomesUnreadable(use, next, servers))
-        .map(({ resource, key, count }) => ({ resource, key, why: `${formatCount(count, "stored value")}` }));
+        .map(({ resource, key, count }) => ({ resource, key, why: formatCount(count, "stored value") }));
     const written = listPatterns(...listKnownKeys(next, servers)).flatMap((resource) =>
         servers.flatMap((server) =>
             listWriteKeys(server, resource)

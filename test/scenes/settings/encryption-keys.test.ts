@@ -269,7 +269,12 @@ describeScenes("a change of the encryption keys", __filename, [
         async play(scene) {
             const delayApis = (seconds: number) => () =>
                 scene.sim.hosts.forEach((host) => (host.apiStartDelay = seconds));
-            scene.on(atNth(2, isRestart, () => [writeSecret(scene, "db"), delayApis(500)()]));
+            scene.on(
+                atNth(2, isRestart, () => {
+                    writeSecret(scene, "db");
+                    delayApis(500)();
+                }),
+            );
             scene.on(atNth(3, isRestart, delayApis(0)));
             assert.match(await scene.tryUp(withKeys([KEY1, PLAIN])), /k0s runs with them. The new \S+ stays/);
             assert.equal(holdersOf(scene, FILE).length, 2);
