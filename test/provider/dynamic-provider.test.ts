@@ -83,9 +83,12 @@ describe("the dynamic-provider process", () => {
             loaded.filter((file) => /node_modules\/(ssh2|etcd3|@kubernetes|smol-toml|yaml)\//.test(file)),
             [],
         );
-        // A preview names the nodes that leave, so it needs the inventory and the stack's state.
+        // A preview names the nodes that leave, so it needs the inventory, the stack's state and their settings.
         const others = ours.filter(
-            (file) => !/\/(decide\/inventory\/|adapters\/local\/(stack-state|engine-arguments))/.test(file),
+            (file) =>
+                !/\/(decide\/(inventory\/|removal\/removal-settings)|adapters\/local\/(stack-state|engine-arguments))/.test(
+                    file,
+                ),
         );
         assert.deepEqual(
             others.filter((file) => /\/(adapters|pipelines|stages|lock|decide)\//.test(file)),

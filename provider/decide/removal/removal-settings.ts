@@ -3,7 +3,6 @@
  * may have changed a setting in the same edit, or between two attempts. A setting without a row keeps its stored value.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Handover } from "../../model/drains/handover";
 import {
     type DrainInputs,
     type DrainRule,
@@ -18,8 +17,6 @@ import { optionsOf } from "../../model/options/defaults";
 import { toStoredDrain } from "../../model/options/stored-drain";
 import { containsUnknown, isMissing, objectAt, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { resolveMaxUnavailable } from "../../model/rollout/pool";
-import { stops } from "../workloads/protection";
-import { withoutInheritedMoves } from "../workloads/rules";
 
 /** What the current program specifies for a resource or a component. */
 export interface Declaration {
@@ -91,19 +88,6 @@ export function removalSettings(stored: NodeInputs, { resource, dropped }: Remov
     if (dropped === undefined) return own;
     const { component } = dropped;
     return applyColumn(component ? 1 : 2, { ...dropped, stored: own, declaration: component ?? resource });
-}
-
-/**
- * A move that fails stops the removal, so moves are inherited only if `drain.protection` would stop it for the volume
- * anyway. A waiver, or a node that breaks between two attempts, changes nothing: the preview has promised the move.
- */
-export function drainForHandover(drain: DrainSettings, handover: Handover | undefined): DrainSettings {
-    const { protection = "standard" } = drain;
-    const protectsVolumes = handover !== undefined && stops({ protection, kind: handover.kind }, { kind: "volume" });
-    const { inheritedMoves } = drain;
-    return protectsVolumes || !inheritedMoves
-        ? drain
-        : { ...withoutInheritedMoves(drain), ignoredMoves: inheritedMoves };
 }
 
 function applyColumn(column: 0 | 1 | 2, context: Omit<Context, "read">): NodeInputs {

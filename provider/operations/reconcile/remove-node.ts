@@ -8,7 +8,7 @@
  * - `presumedDeadNode` adds a check: the removal stops if the node turns out to be alive.
  */
 import type { RemovePlan } from "../../decide/plans/plan-types";
-import { drainForHandover } from "../../decide/removal/removal-settings";
+import { drainForHandover } from "../../decide/removal/inherited-moves";
 import type { KnownNode } from "../../model/outputs";
 import { type ControllerRemoval, removeController } from "../../pipelines/remove-controller";
 import { removeWorker } from "../../pipelines/remove-worker";
