@@ -3,6 +3,7 @@ import { adviceText } from "../basics/errors";
 import { listBatches } from "../decide/inventory/batches";
 import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { forecastMinimum, type LimitedRemoval, type ProgramControllers } from "../decide/preview/minimum";
+import { departingControllers } from "../decide/removal/departing-nodes";
 import { listedHostsOf } from "../inputs/controllers";
 import type { ClusterFacts } from "../model/cluster";
 import type { DepartingNode } from "../model/program/intent";
@@ -13,6 +14,7 @@ import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
+import { isUnselected } from "./unseen-nodes";
 
 export interface DeletedController {
     readonly node: DepartingNode;
@@ -45,7 +47,10 @@ export async function prepareMinimumCheck(
     if (minControllers === undefined || "unreadable" in state) return { isKnown: false, report: () => false };
     const removal: LimitedRemoval = { node, minControllers };
     const maySkipDelete = state.nodes.some(({ owner, resource }) => owner === node.owner && resource?.hasDeletedWith);
-    const program = controllersOf(run, clusterId, state.nodes);
+    const departing = departingControllers(cluster, node.owner, run.departures(clusterId)).filter(
+        ({ lifecycle }) => lifecycle?.retainOnDelete !== true,
+    );
+    const program = { ...controllersOf(run, clusterId, state.nodes), departing };
     const others = earlierSteps.limitedRemovals.get(clusterId) ?? [];
     const forecast = forecastMinimum(removal, others, program, cluster);
     const isExact = !maySkipDelete && !mayBeIncomplete(run, state.nodes);
@@ -83,11 +88,17 @@ function findLimit(run: Run, { stored, outputs }: DeletedController): number | u
     return run.removalInputs({ ...outputs, cluster }).cluster.minControllers;
 }
 
-function controllersOf(run: Run, clusterId: string, stored: readonly StoredNode[]): ProgramControllers {
+function controllersOf(
+    run: Run,
+    clusterId: string,
+    stored: readonly StoredNode[],
+): Omit<ProgramControllers, "departing"> {
     const { program, controllers } = run;
     const declared = program
         .nodes()
         .filter(({ kind }) => kind === "controller")
+        // A resource that the run skips does not join.
+        .filter((node) => !isUnselected(node) || stored.some(({ owner }) => owner === node.owner))
         .filter(
             (node) =>
                 (node.clusterId ?? controllers.findClusterId([node.host ?? []].flat()) ?? clusterId) === clusterId,

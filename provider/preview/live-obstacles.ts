@@ -5,7 +5,12 @@ import { shortList } from "../basics/text";
 import { assumeErasedMembers, isWipedMember, rebuildCommand } from "../decide/dead-nodes/wiped-nodes";
 import { healthCheckExemptions } from "../decide/removal/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
-import { findObstacles, type RefusedObstacle } from "../decide/health/obstacles";
+import {
+    findObstacles,
+    listLateDepartures,
+    type ObstacleFacts,
+    type RefusedObstacle,
+} from "../decide/health/obstacles";
 import {
     blockingPredecessors,
     findDownPredecessors,
@@ -21,7 +26,8 @@ import { departingControllers } from "../decide/removal/departing-nodes";
 import { findHostMember } from "../decide/etcd/host-member";
 import { assessLiveness } from "../decide/dead-nodes/liveness";
 import type { Facts } from "../decide/tasks/facts";
-import type { WipedNode } from "../model/cluster";
+import { recordedControllers, type RecordedNode, recordedWorkers } from "../decide/identity/recorded-nodes";
+import type { ClusterFacts, WipedNode } from "../model/cluster";
 import { optionsOf } from "../model/options/defaults";
 import type { NodeInputs } from "../model/inputs";
 import { removeUnreachableCommand } from "../model/program/intent";
@@ -29,8 +35,10 @@ import { isTargeted } from "../model/program/pulumi-command";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { replacementContextOf, replacesRemovedDeadNode } from "../operations/reconcile/remove-dead";
 import { unreachableHostsFromEnv } from "../run/permissions";
+import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";
 import { requireOtherWorkerChanges } from "../operations/update/skipped-worker";
+import { isUnselected } from "./unseen-nodes";
 import { type LivePreviewContext, type LiveReport, OTHER_RESOURCES_ADVICE } from "./live-report";
 
 type BlockedNode = Pick<Facts, "cluster" | "inputs" | "nodeName" | "host" | "records">;
@@ -41,10 +49,20 @@ export function reportObstacles(
     found: readonly RefusedObstacle[],
 ): void {
     const { obstacles } = run.rolloutOf(cluster.helperController.clusterId);
+    if (found.length > 0)
+        for (const node of listUnselectedNodes(run, cluster))
+            failOnError(report, () => obstacles.recordUnchanged(node));
     for (const obstacle of found) {
         const error = toRefusedError(obstacle.refusal, inputs.host || undefined);
         failOnError(report, () => obstacles.add(obstacle, error.withAddedAdvice(OTHER_RESOURCES_ADVICE)));
     }
+}
+
+/** The cluster's nodes whose declared resources the run skips. */
+function listUnselectedNodes({ program }: Run, cluster: ClusterFacts): RecordedNode[] {
+    const unchecked = program.nodes().filter(({ progress }) => progress === "declared");
+    const owners = new Set(unchecked.filter(isUnselected).map(({ owner }) => owner));
+    return [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(({ owner }) => owners.has(owner));
 }
 
 /** True if other nodes' health may be the cause of the refusal. */
@@ -79,13 +97,15 @@ export function reportJoinObstacles(
 /** Call for an update that other nodes block. Returns the wiped controller whose rebuild would unblock it. */
 export function reportRestartObstacles(context: LivePreviewContext, facts: BlockedNode): string[] {
     const { inputs, cluster, nodeName } = facts;
-    if (inputs.role === "worker" || cluster.wipedNodes === undefined) return [];
+    if (inputs.role === "worker") return [];
     // The update may be permitted to remove a wiped member. That lets it restart only if more than two voters remain.
     const remaining = cluster.members.filter(({ id }) => !isWipedMember(id, cluster));
     const node = { ...facts, cluster: remaining.length > 2 ? assumeErasedMembers(cluster) : cluster };
     const exemptions = { purpose: "update", nodeNames: [nodeName], memberIds: [] } as const;
+    const departing = listLateDepartures(withDepartures(context, node));
     const problems = findLastingProblems(context, node, replacementContextOf(context.run, node), exemptions).filter(
-        ({ isWiped, isNodeProblem }) => isWiped && !isNodeProblem,
+        ({ isWiped, isNodeProblem, obstacle }) =>
+            !isNodeProblem && (isWiped === true || obstacle?.nodes.some((name) => departing.includes(name))),
     );
     if (problems.length === 0) return [];
     const late = listLateRebuilds(context, node);
@@ -94,8 +114,7 @@ export function reportRestartObstacles(context: LivePreviewContext, facts: Block
         context.report.fail("the update", inputs.host, { ...refuseLateRebuilds(late), advice });
     }
     reportProblems(context, node, "update", problems);
-    // Two wiped members block each other's rebuilds.
-    return problems.length > 1 ? [] : problems.flatMap(({ obstacle }) => obstacle?.nodes ?? []);
+    return problems.flatMap(({ obstacle, isWiped }) => (isWiped && obstacle?.nodes) || []);
 }
 
 /** A control plane's other controllers depend on its first, so the first one cannot wait for their rebuilds. */
@@ -151,8 +170,13 @@ function reportProblems(
     step: string,
     problems: readonly Problem[],
 ): void {
-    const run = { departures: context.run.departures(node.cluster.helperController.clusterId) };
-    reportObstacles(context, node, findObstacles({ ...node, run }, `the ${step} of ${node.nodeName}`, problems));
+    const facts = withDepartures(context, node);
+    const lateNodes = step === "removal" ? [] : listLateDepartures(facts);
+    reportObstacles(context, node, findObstacles(facts, `the ${step} of ${node.nodeName}`, problems, lateNodes));
+}
+
+function withDepartures({ run }: LivePreviewContext, node: BlockedNode): ObstacleFacts {
+    return { ...node, run: { departures: run.departures(node.cluster.helperController.clusterId) } };
 }
 
 /**

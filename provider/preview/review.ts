@@ -169,6 +169,7 @@ class ChangeReview {
                 if (isCascade) return undefined;
                 const { text, impact } = this.announce(old, news);
                 this.run.outputs.announced.set(old.token, impact);
+                if (old.status === "degraded") this.run.outputs.announcedRepairs.add(old.token);
                 return `${line}. Effect: ${text}`;
             }
             if (isCascade) {

@@ -1,6 +1,6 @@
-/** The remaining nodes that have not shown their inputs yet. A deleted resource inherits settings from those inputs. */
+/** The declared nodes that Pulumi has not shown to the provider, and whether it still will. */
 import type { NodeKind } from "../model/inputs";
-import { hasUndecidedNodes } from "../model/program/manifest";
+import { type DeclaredNode, hasUndecidedNodes } from "../model/program/manifest";
 import { buildNodeUrn } from "../model/program/owner";
 import { willCheck } from "../model/program/selection";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
@@ -19,6 +19,11 @@ export function awaitsLateNodes({ program }: Run): boolean {
 /** Pulumi may check another node of this kind. A preview cannot wait for that, as it does not see the program end. */
 export function mayCheckMore(run: Run, kind: NodeKind): boolean {
     return awaitsLateNodes(run) || hasUncheckedNode(run, kind, undefined);
+}
+
+/** True if `--target` or `--exclude` is certain to skip this declared resource. */
+export function isUnselected({ owner, kind }: Pick<DeclaredNode, "owner" | "kind">): boolean {
+    return willCheck(readPulumiCommand(), buildNodeUrn(owner, kind)) === false;
 }
 
 function hasUncheckedNode({ program }: Run, kind: NodeKind, outlook: true | undefined): boolean {

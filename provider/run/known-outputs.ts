@@ -19,6 +19,8 @@ export class KnownOutputs {
     readonly announced = new Map<string | undefined, Impact>();
     /** The tokens of the workers that may restart because their controller leaves. */
     readonly announcedRedirects = new Set<string | undefined>();
+    /** The tokens of the degraded nodes that this run updates, which starts a stopped k0s. */
+    readonly announcedRepairs = new Set<string | undefined>();
     private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */

@@ -94,6 +94,7 @@ export class Program extends DeclaredResources {
         };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
+        entry.taints = Array.isArray(inputs["taints"]) ? inputs["taints"].map(String) : [];
         const isSettled = PLACEMENT_INPUTS.every((name) => isDeepStrictEqual(olds[name], inputs[name]));
         entry.settledLabels = isSettled ? objectOrEmpty(inputs["labels"]) : undefined;
         entry.component = parseLifecycle(lifecycle).component;

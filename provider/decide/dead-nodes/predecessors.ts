@@ -104,7 +104,7 @@ function selectPermittedGhosts({ ghosts = [], removeUnreachableHosts }: Replacem
 }
 
 /** True if the node is an unhealthy etcd member whose host is reachable but no longer has k0s. */
-function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFacts): boolean {
+export function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFacts): boolean {
     return erasedMembers.some((id) => id === tryParseMemberId(memberId));
 }
 

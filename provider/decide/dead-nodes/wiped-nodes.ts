@@ -6,6 +6,7 @@ import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
 import { type ClusterFacts, tryParseMemberId, type WipedNode } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
+import { removeUnreachableCommand } from "../../model/program/intent";
 import { buildNodeUrn } from "../../model/program/owner";
 import type { Impact } from "../../model/rollout/impact";
 
@@ -30,6 +31,10 @@ export function assumeErasedMembers(cluster: ClusterFacts): ClusterFacts {
 
 export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): string {
     const names = shortList(wipedNodes.map(({ nodeName }) => nodeName));
+    const hosts = wipedNodes.filter(({ memberId }) => memberId !== undefined).map(({ host }) => host);
+    // etcd admits no member while another one is down, so two wiped members block each other's rebuilds.
+    if (hosts.length > 1)
+        return `k0s was wiped from ${names}: run \`${removeUnreachableCommand(hosts)} --refresh\`, which removes the wiped etcd members and rebuilds the nodes.`;
     return (
         `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change. ` +
         `If Pulumi runs this step before the rebuild, as with \`dependsOn\`, first run \`${rebuildCommand(wipedNodes)}\`.`

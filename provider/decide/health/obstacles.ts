@@ -8,6 +8,7 @@ import { areInSameStack } from "../../model/program/owner";
 import type { Problem } from "./cluster-health";
 import { isWorker } from "./other-nodes";
 import { recordedControllers } from "../identity/recorded-nodes";
+import { departingControllers } from "../removal/departing-nodes";
 import type { Facts } from "../tasks/facts";
 import type { NodeUpdate } from "../tasks/update";
 import { hasUpgradeOrMaintenance } from "../rollout/plan-node-update";
@@ -18,16 +19,27 @@ export interface RefusedObstacle extends Obstacle {
     readonly refusal: Refusal;
 }
 
-type ObstacleFacts = Pick<Facts, "cluster" | "inputs"> & { readonly run: Pick<Facts["run"], "departures"> };
+export type ObstacleFacts = Pick<Facts, "cluster" | "inputs"> & { readonly run: Pick<Facts["run"], "departures"> };
 
-/** `subject` names the operation that the problems block. */
-export function findObstacles(facts: ObstacleFacts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
+/** `subject` names the operation that the problems block. No step changes the `lateNodes` before that operation. */
+export function findObstacles(
+    facts: ObstacleFacts,
+    subject: string,
+    problems: readonly Problem[],
+    lateNodes: readonly string[] = [],
+): RefusedObstacle[] {
+    const wipedMembers = problems.filter(({ isWiped, isNodeProblem }) => isWiped && !isNodeProblem);
+    // Two wiped members block each other's rebuilds.
+    const stuckNodes = wipedMembers.length > 1 ? wipedMembers.flatMap(({ obstacle }) => obstacle?.nodes ?? []) : [];
     const { failsOnObstacles } = optionsOf(facts.inputs);
     return problems.flatMap(({ what, transient, obstacle, topic, isWiped = false, advice = [] }) => {
         // Neither time nor another provider's resource brings a wiped node back.
         if (transient || obstacle === undefined || !(failsOnObstacles || isWiped)) return [];
         const nodes = obstacle.nodes.filter(
-            (name) => !isWorkerOutOfReach(name, facts) && !isControllerOutOfReach(name, facts),
+            (name) =>
+                ![...lateNodes, ...stuckNodes].includes(name) &&
+                !isWorkerOutOfReach(name, facts) &&
+                !isControllerOutOfReach(name, facts),
         );
         const refusal = refuse(`${subject} is blocked, and no step of this run changes that: ${what}`, [], topic);
         return {
@@ -36,6 +48,16 @@ export function findObstacles(facts: ObstacleFacts, subject: string, problems: r
             refusal: { ...refusal, advice: advice.join(" ") },
         };
     });
+}
+
+/** The controllers that leave only after the join or the update of `inputs.owner`: dropped ones, and its predecessor. */
+export function listLateDepartures({ cluster, inputs, run: { departures } }: ObstacleFacts): string[] {
+    const isDropped = (owner: string): boolean =>
+        departures.standings?.get(owner) === "departing" &&
+        departures.declaredNodes.every((node) => node.owner !== owner);
+    return departingControllers(cluster, inputs.owner, { ...departures, removeUnreachableHosts: [] })
+        .filter(({ owner }) => owner === inputs.owner || isDropped(owner))
+        .map(({ nodeName }) => nodeName);
 }
 
 /** The obstacles to an upgrade or a maintenance. Only a wiped node is one for a controller. */

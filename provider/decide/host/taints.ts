@@ -74,6 +74,12 @@ export function listUnappliedTaints(node: NodeObject | undefined, wanted: readon
     return missing.map(taintId).filter((id) => !parseManagedTaintIds(node.annotations).includes(id));
 }
 
+/** True if an interrupted update has set a taint that the program does not declare. The next update removes it. */
+export function hasObsoleteTaint({ annotations }: NodeObject, wanted: readonly string[]): boolean {
+    const wantedIds = wanted.map(parseTaint).map(taintId);
+    return parseManagedTaintIds(annotations).some((id) => id !== "" && !wantedIds.includes(id));
+}
+
 function parseManagedTaintIds(annotations: NodeObject["annotations"]): string[] {
     return annotations[TAINTS_ANNOTATION]?.split(",") ?? [];
 }

@@ -26,6 +26,8 @@ export interface ProgramControllers {
     readonly lists: readonly (readonly (string | undefined)[])[];
     /** The addresses of the stored controllers. */
     readonly storedHosts: readonly string[];
+    /** The cluster's controllers that the program has dropped or replaced, and the abandoned joins. */
+    readonly departing: readonly DepartingNode[];
 }
 
 export interface MinimumForecast {
@@ -42,16 +44,19 @@ export function forecastMinimum(
 ): MinimumForecast | undefined {
     const { member } = findNodeAndMember(node, cluster);
     const joined = program.declared.filter(({ host }) => !isVoter(host, cluster)).map(({ owner }) => owner);
-    const refuseAfter = (earlier: readonly LimitedRemoval[]): Refusal | undefined => {
-        const predicted = predictCluster(cluster, { removed: earlier.map((other) => other.node), joined });
+    const refuseAfter = (removed: readonly DepartingNode[]): Refusal | undefined => {
+        const predicted = predictCluster(cluster, { removed, joined });
         const refusal = member && refuseMemberRemoval(member, predicted.members, minControllers);
         // Only the limit itself is final. Other controllers may recover.
         return refusal?.failsWithoutWaiting === true ? { ...refusal, evidence: [] } : undefined;
     };
     const earlier = others.filter((other) => other.minControllers >= minControllers);
-    const refusal = refuseAfter(earlier);
+    const refusal = refuseAfter(earlier.map((other) => other.node));
     if (refusal === undefined) {
-        const possibleRefusal = refuseAfter(others);
+        // In the worst case, this delete comes last. A resource whose new address is unknown gives up its old node.
+        const replaced = recordedControllers(cluster, []).filter(({ owner }) => joined.includes(owner));
+        const leaving = [...others.map((other) => other.node), ...program.departing, ...replaced];
+        const possibleRefusal = refuseAfter(leaving.filter(({ nodeName }) => nodeName !== node.nodeName));
         return possibleRefusal && { refusal: possibleRefusal, isCertain: false };
     }
     // Each new resource may take over the node of a deleted one, whose delete then changes nothing.

@@ -7,6 +7,7 @@ import type { NodeObject } from "../../model/cluster";
 import { qualifiedName, type Resources, type WorkloadPod } from "../../model/drains/workloads";
 import type { RemovalContext } from "../../model/program/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
+import { hasObsoleteTaint } from "../host/taints";
 import { requested } from "./placement";
 import type { Loss } from "./protection";
 import { findNodeOfResource } from "./successors";
@@ -50,12 +51,12 @@ export function roomLoss({ displaced, rooms, mayChange, hasJoinToken = false }: 
     return [{ kind: "no-room", what, isTransient: mayChange || mayBecomeSuitable }];
 }
 
-/** An update also restores declared labels, and returns a Node to service. */
+/** An update also restores declared labels and taints, and returns a Node to service. */
 export function mayBeEdited(node: NodeObject, { declaredNodes, standings }: RemovalContext): boolean {
     const resource = declaredNodes.find((declared) => findNodeOfResource(declared, [node]));
     if (resource === undefined) return standings?.get(node.annotations[OWNER_ANNOTATION] ?? "") === "undecided";
-    const { settledLabels } = resource;
-    if (settledLabels === undefined || node.unschedulable || !node.ready) return true;
+    const { settledLabels, taints = [] } = resource;
+    if (settledLabels === undefined || node.unschedulable || !node.ready || hasObsoleteTaint(node, taints)) return true;
     return Object.entries(settledLabels).some(([key, value]) => node.labels[key] !== value);
 }
 

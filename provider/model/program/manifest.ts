@@ -85,8 +85,9 @@ export interface DeclaredNode {
     readonly machineId?: string | undefined;
     readonly clusterId?: string | undefined;
     readonly links?: ClusterLinks | undefined;
-    /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
+    /** `hasKubelet` and the taints are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
+    readonly taints?: readonly string[];
     readonly startupTaints?: readonly string[];
     /** Its `labels`, once `check` has shown that the program edits nothing that decides which pods its Node can run. */
     readonly settledLabels?: RawObject | undefined;

@@ -1,7 +1,7 @@
 /**
  * Pulumi starts steps in any order. If a run rebuilds the wiped c2 and adds c4, the create of c4 may come first, and
  * would be refused. So it waits for the update of c2. The same goes for a healthy controller that is deleted or
- * restarted first.
+ * restarted first. A restart also waits for the repair of a stopped controller.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
@@ -49,10 +49,12 @@ function requestWait(
     if (nodesThatWaited.has(node) || run.program.isComplete) return undefined;
     const { clusterId } = facts.cluster.helperController;
     const mayBeRebuilt = (other: RecordedNode): boolean => {
-        const announced = run.outputs.announced.get(findStoredOutputs(run, clusterId, other)?.token);
+        const token = findStoredOutputs(run, clusterId, other)?.token;
+        const announced = run.outputs.announced.get(token);
         const isWiped = facts.cluster.wipedNodes?.some(({ owner }) => owner === other.owner) === true;
         // Nothing is announced until Pulumi has called the node's `diff`.
-        return announced === "erase" || (announced === undefined && isWiped);
+        if (isWiped || announced === "erase") return announced === "erase" || announced === undefined;
+        return action === "update" && run.outputs.announcedRepairs.has(token);
     };
     const awaited = needed.filter(mayBeRebuilt);
     if (awaited.length === 0) return undefined;

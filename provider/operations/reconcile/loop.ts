@@ -188,7 +188,7 @@ async function replanAndApply<P extends Plan, T>(
     const { blockingDeadNodes: deadNodes = [] } = plan;
     if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
     await task.beforeRemovingDead?.({ session, facts, plan, held });
-    announceWipedRemovals(facts.cluster, deadNodes);
+    announceWipedRemovals(run, facts.cluster, deadNodes);
     return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
 }
 

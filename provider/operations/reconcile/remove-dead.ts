@@ -118,7 +118,9 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, departingNode: 
         cluster: inputs.cluster,
         onUnreachable: "remove-from-cluster",
     } as const;
-    return newNode(run, inputsWithPermission, { ...departingNode, clusterId, caFingerprint });
+    // Only a Node records the token. Without it, the marker that survives `k0s reset` would pass for a replacement's.
+    const { memberId, token = memberId && run.outputs.findMember(clusterId, memberId)?.token } = departingNode;
+    return newNode(run, inputsWithPermission, { ...departingNode, ...(token && { token }), clusterId, caFingerprint });
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Finds the wiped nodes (decide/dead-nodes/wiped-nodes.ts). Probes only the hosts of nodes that are down. */
 import { bestEffort } from "../../basics/best-effort";
 import { isErasedHostAt } from "../../decide/dead-nodes/dead-nodes";
+import { isErased } from "../../decide/dead-nodes/predecessors";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import { listKeptDownNodes } from "../../decide/removal/departing-nodes";
@@ -46,12 +47,14 @@ export async function withWipedNodes(caller: Caller, cluster: ClusterFacts): Pro
 }
 
 /** With the user's permission, a join removes a wiped member, perhaps before the `diff` that announces its rebuild. */
-export function announceWipedRemovals({ wipedNodes = [] }: ClusterFacts, removed: readonly DepartingNode[]): void {
-    for (const { owner, host, nodeName } of wipedNodes)
-        if (removed.some((node) => node.owner === owner))
-            stackLog(owner, nodeName).warn(
-                `the wiped node ${nodeName} (${host}) leaves the cluster first, and what k0s has left on its host is ERASED`,
-            );
+export function announceWipedRemovals(run: Run, cluster: ClusterFacts, removed: readonly DepartingNode[]): void {
+    const isKeptAndWiped = (node: DepartingNode): boolean =>
+        cluster.wipedNodes?.some(({ owner }) => owner === node.owner) === true ||
+        (isErased(node, cluster) && run.program.nodes().some(({ host }) => host === node.host));
+    for (const { owner, host, nodeName } of removed.filter(isKeptAndWiped))
+        stackLog(owner, nodeName).warn(
+            `the wiped node ${nodeName} (${host}) leaves the cluster first, and what k0s has left on its host is ERASED`,
+        );
 }
 
 export function findStoredOutputs({ outputs }: Run, clusterId: string, node: RecordedNode): NodeOutputs | undefined {

@@ -45,6 +45,11 @@ async function rebuildFirst(scene: Scene, edit: Edit, error: string): Promise<vo
     await assertApplied(scene, edit);
 }
 
+function advisedPermission(error: string): Record<string, string> {
+    const [, hosts = ""] = /`PULUMI_MKE_REMOVE_UNREACHABLE=(\S+) pulumi up/.exec(error) ?? assert.fail(error);
+    return { PULUMI_MKE_REMOVE_UNREACHABLE: hosts };
+}
+
 async function assertApplied(scene: Scene, edit: Edit): Promise<void> {
     assert.doesNotMatch(scene.warnings, /deferred/);
     assert.equal(await scene.preview(edit, { ...REFRESH, expectNoChanges: true }), "");
@@ -181,6 +186,62 @@ describeScenes("a commit beside a wiped node", __filename, [
             await rebuildFirst(scene, RESTART, await scene.tryUp(RESTART, { ...REFRESH, parallel: 1 }));
         },
     },
+    {
+        title: "rebuilds two wiped controllers that have no Nodes, with the command that the preview names",
+        start: { ...PLAIN, cp: "c1 c2 c3 c4 c5", role: "controller", pools: {} },
+        async play(scene) {
+            await wipe(scene, "c2");
+            await wipe(scene, "c4");
+            const error = await scene.preview(RESTART, REFRESH);
+            await deploy(scene, RESTART, { ...REFRESH, env: advisedPermission(error) });
+            assert.deepEqual(scene.erased.toSorted(), ["c2", "c4"]);
+            await assertApplied(scene, RESTART);
+        },
+    },
+    {
+        title: "announces that a targeted rebuild erases another wiped controller, whose removal is permitted",
+        start: { ...PLAIN, cp: "c1 c2 c3 c4 c5", pools: {} },
+        async play(scene) {
+            await wipe(scene, "c2");
+            await wipe(scene, "c4");
+            const env = { PULUMI_MKE_REMOVE_UNREACHABLE: scene.sim.getHost("c4").address };
+            await scene.up({}, { ...REFRESH, env, targets: ["c2"] });
+            assert.match(scene.warnings, /the wiped node c4 .* ERASED/);
+        },
+    },
+    ...Object.entries({
+        "swaps for another": { cp: "c1 c5 c3 c4" },
+        "gives a new host": { cp: "c1 c2=c5 c3 c4" },
+        "deletes while it restarts the others": { ...RESTART, cp: "c1 c3 c4" },
+    }).map(([title, edit]) => ({
+        title: `fails the preview for a wiped controller that the commit ${title}, with advice that works`,
+        start: { ...PLAIN, cp: "c1 c2 c3 c4", pools: {} },
+        async play(scene: Scene) {
+            await wipe(scene, "c2");
+            await deploy(scene, edit, { env: advisedPermission(await scene.preview(edit)) });
+            assert.deepEqual(scene.erased, ["c2"]);
+        },
+    })),
+    {
+        title: "fails the preview of a restart if the run skips the rebuild",
+        start: PLAIN,
+        async play(scene) {
+            await wipe(scene, "c2");
+            for (const selection of [{ targets: ["c1"] }, { excludes: ["c2"] }])
+                assert.match(await scene.preview(RESTART, { ...REFRESH, ...selection }), /k0s was wiped from c2/);
+        },
+    },
+    ...(["setting", "version"] as const).map((change) => ({
+        title: `applies a new ${change} in the run whose refresh finds a stopped controller`,
+        start: { ...PLAIN, role: "controller" } as const,
+        async play(scene: Scene) {
+            scene.sim.getHost("c2").stopService();
+            await scene.wait(400);
+            const edit = change === "setting" ? SETTING : { all: upgradeTo(scene.sim, NEXT_PATCH) };
+            await deploy(scene, edit, REFRESH);
+            await assertApplied(scene, edit);
+        },
+    })),
     {
         title: "does not hang if Pulumi runs one step at a time and starts with the join",
         start: PLAIN,

@@ -100,6 +100,15 @@ describeScenes("the live preview of `cluster.minControllers`", __filename, [
         },
     },
     {
+        title: "warns if a replaced controller leaves too, or if the run skips the join",
+        start: PLAIN,
+        async play(scene) {
+            assert.equal(await scene.preview(limited("c1=c4 c2", 2)), "");
+            assert.match(scene.warnings, REFUSED);
+            await assertWarns(scene, limited("c1 c2 c4", 3), { excludes: ["c4"] });
+        },
+    },
+    {
         title: "passes the delete of a dead controller",
         start: PLAIN,
         async play(scene) {

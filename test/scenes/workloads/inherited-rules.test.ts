@@ -224,6 +224,23 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         },
     },
     {
+        title: "expects the run to remove the target's taint that a killed run has set",
+        start: { ...start, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            scene.once(
+                ({ detail, values }) => detail.includes("nodes/w2") && String(values?.["body"]).includes("gpu"),
+                scene.kill,
+            );
+            await scene.tryUp({ per: { w2: { taints: ["gpu=yes:NoSchedule"] } } });
+            const program = { ...deleteW1(MOVE), pools: { pool: "w2" } };
+            assert.equal(await scene.preview(program), "");
+            assert.match(scene.warnings, /w2 has a taint/);
+            await scene.up(program);
+            assertMoved(scene, db);
+        },
+    },
+    {
         title: "fails the preview if the only target is wiped, and advises the refresh that rebuilds it",
         start: { ...start, pools: { pool: "w1 w2" } },
         async play(scene) {
