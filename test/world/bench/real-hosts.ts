@@ -1,6 +1,7 @@
 /** Measures a controller's join, its removal and a refresh on lab machines that run real k0s. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { binaryIn } from "../lab/from-blank";
 import {
     buildImage,
     CONTROLLER_FLAGS,
@@ -41,7 +42,7 @@ const REFRESH_ROUNDS = 8;
  * controllers of earlier runs, and wait for their destroyed machines.
  */
 export async function benchRealHosts(runs: number): Promise<Figure[]> {
-    const k0s = process.env["K0S_BINARY"];
+    const k0s = binaryIn("K0S_BINARY")?.localPath;
     if (k0s === undefined) return notMeasured("real hosts", "K0S_BINARY");
     return withLab(async (folder) => {
         const image = join(folder, "image.tar");

@@ -9,7 +9,16 @@ import {
     type MkeWorkerPoolArgs,
 } from "pulumi-mke";
 import { parseDocument } from "yaml";
-import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT, readLabFile, WORKER_FLAGS } from "./machines";
+import {
+    CONTROLLER_FLAGS,
+    GATEWAY,
+    labKey,
+    type Machine,
+    PREFLIGHT,
+    readLabFile,
+    withComponents,
+    WORKER_FLAGS,
+} from "./machines";
 
 /** The machines of a cluster. */
 export interface Layout {
@@ -32,7 +41,8 @@ export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBina
     return localPath === undefined ? undefined : binaryAt(localPath);
 }
 
-export function binaryAt(localPath: string): K0sBinary {
+export function binaryAt(path: string): K0sBinary {
+    const localPath = withComponents(path);
     return { localPath, version: execFileSync(localPath, ["version"], { encoding: "utf8" }).trim() };
 }
 

@@ -78,7 +78,7 @@ binaries_layer() {
   if [ ! -d "$layer" ]; then
     rm -rf "$layer.tmp"
     mkdir -p "$layer.tmp/usr/local/bin"
-    cp -L "$LAB_BIN"/* "$layer.tmp/usr/local/bin/"
+    find -L "$LAB_BIN" -maxdepth 1 -type f -exec cp -Lt "$layer.tmp/usr/local/bin" {} +
     chmod 755 "$layer.tmp"/usr/local/bin/*
     mv "$layer.tmp" "$layer"
   fi

@@ -3,6 +3,7 @@ import { execFile, execFileSync } from "node:child_process";
 import { copyFile, mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { isBeforeMinor } from "../../../provider/model/versions/k0s-version";
 
 const run = promisify(execFile);
 
@@ -71,6 +72,15 @@ async function runScript(script: string, ...args: readonly string[]): Promise<st
     return (await run("bash", [join(SCRIPTS, script), ...args], { maxBuffer: 64 * 1024 * 1024 })).stdout;
 }
 
+/**
+ * Returns the path of the k0s that the machines get. From 1.36 on, that is a binary with embedded components, like a
+ * release. An older k0s has another format for them, and finds those of LAB_BIN in /usr/local/bin.
+ */
+export function withComponents(k0s: string): string {
+    const output = (file: string, ...args: string[]): string => execFileSync(file, args, { encoding: "utf8" }).trim();
+    return isBeforeMinor(output(k0s, "version"), 36) ? k0s : output("bash", join(SCRIPTS, "embed.sh"), k0s);
+}
+
 /** Boots a machine with its own systemd, sshd, address and disk. */
 export async function bootMachine({ name, address }: Machine): Promise<void> {
     await runScript("lab.sh", "up", name, address);
@@ -129,6 +139,7 @@ export async function startFirstController(
     const { externalAddress, onlyBindToAddress = false } = options;
     const env = {
         ...process.env,
+        K0S_BINARY: K0S_BINARY && withComponents(K0S_BINARY),
         LAB_EXTERNAL: externalAddress,
         LAB_FLAGS: CONTROLLER_FLAGS.join(" "),
         LAB_ONLY_BIND: String(onlyBindToAddress),

@@ -4,14 +4,13 @@ import { readFile } from "node:fs/promises";
 import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { findSettingRow } from "../../../provider/model/settings/table";
-import { binaryIn } from "./from-blank";
 
-const binary = binaryIn("K0S_BINARY");
+const binary = process.env["K0S_BINARY"];
 
 if (binary !== undefined) {
     describe("the table of k0s's settings", function () {
         this.timeout("1m");
-        const k0s = (...args: string[]): string => execFileSync(binary.localPath, args, { encoding: "utf8" });
+        const k0s = (...args: string[]): string => execFileSync(binary, args, { encoding: "utf8" });
         const withoutRow = (names: string[]): string[] => names.filter((name) => findSettingRow(name) === undefined);
 
         it("has a row for every field of the ClusterConfig schema", async () => {
@@ -23,7 +22,7 @@ if (binary !== undefined) {
                     ? Object.entries(properties).flatMap(([key, schema]) => namesIn(schema, `${name}.${key}`))
                     : [name];
             // `k0s config create` omits the fields without a default, but the binary contains the whole CRD.
-            const content = await readFile(binary.localPath);
+            const content = await readFile(binary);
             const start = content.indexOf("  name: clusterconfigs.k0s.k0sproject.io\n");
             const manifest = content.toString(
                 "utf8",
