@@ -218,7 +218,9 @@ down() {
     rm -rf "$h"
     drop_cgroups "$n"
   done
-  [ $# -gt 0 ] || ip link del "$BRIDGE" 2>/dev/null || true
+  [ $# -eq 0 ] || return 0
+  bash "$(dirname "$0")/vm.sh" down
+  ip link del "$BRIDGE" 2>/dev/null || true
 }
 
 case ${1:-} in

@@ -81,6 +81,11 @@ export function withComponents(k0s: string): string {
     return isBeforeMinor(output(k0s, "version"), 36) ? k0s : output("bash", join(SCRIPTS, "embed.sh"), k0s);
 }
 
+/** Boots a machine with its own kernel, under QEMU. Of the functions below, only `runOn` and `upload` work on it. */
+export async function bootEmulatedMachine({ name, address }: Machine): Promise<void> {
+    await runScript("vm.sh", "up", name, address);
+}
+
 /** Boots a machine with its own systemd, sshd, address and disk. */
 export async function bootMachine({ name, address }: Machine): Promise<void> {
     await runScript("lab.sh", "up", name, address);

@@ -22,15 +22,15 @@ interface SuiteResult {
     readonly passed: boolean;
 }
 
-/** This randomised test is long, so it runs only if it is named on the command line. */
-const CHAOS_TEST = "chaos.test.js";
+/** These tests are long, so they run only if they are named on the command line. */
+const ON_REQUEST = ["chaos.test.js", "emulated-worker.test.js"];
 
 /** Returns the test files whose names start with one of the arguments, or all files if there are no arguments. */
 function testFiles(): string[] {
     const prefixes = process.argv.slice(2);
     const files = readdirSync(__dirname).filter((name) => name.endsWith(".test.js"));
     const isRequested = (name: string): boolean => prefixes.some((prefix) => name.startsWith(prefix));
-    const chosen = files.filter((name) => (prefixes.length === 0 ? name !== CHAOS_TEST : isRequested(name)));
+    const chosen = files.filter((name) => (prefixes.length === 0 ? !ON_REQUEST.includes(name) : isRequested(name)));
     return chosen.sort().map((name) => join(__dirname, name));
 }
 
