@@ -52,6 +52,8 @@ export function findObstacles(
 
 /** The controllers that leave only after the join or the update of `inputs.owner`: dropped ones, and its predecessor. */
 export function listLateDepartures({ cluster, inputs, run: { departures } }: ObstacleFacts): string[] {
+    // The rollback of an interrupted restart comes first, and may bring them back (safety.md 39).
+    if (hasUnfinishedUpdate(cluster)) return [];
     const isDropped = (owner: string): boolean =>
         departures.standings?.get(owner) === "departing" &&
         departures.declaredNodes.every((node) => node.owner !== owner);
@@ -83,6 +85,10 @@ function isControllerOutOfReach(name: string, { cluster, inputs, run }: Obstacle
         hasOnlyWorkers &&
         cluster.members.some((member) => member.name.toLowerCase() === name) &&
         !recordedControllers(cluster, []).some(({ owner }) => areInSameStack(owner, inputs.owner)) &&
-        [...cluster.etcdMembers, ...cluster.nodes].every((object) => listUnfinishedUpdates(object).length === 0)
+        !hasUnfinishedUpdate(cluster)
     );
+}
+
+function hasUnfinishedUpdate({ etcdMembers, nodes }: Facts["cluster"]): boolean {
+    return [...etcdMembers, ...nodes].some((object) => listUnfinishedUpdates(object).length > 0);
 }
