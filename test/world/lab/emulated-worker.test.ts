@@ -16,7 +16,7 @@ mkfs.ext4 -q /dev/vdb; mkdir /srv/volumes; echo '/dev/vdb /srv/volumes ext4 defa
 for name in db collector; do mkdir /srv/volumes/$name; echo $name >/srv/volumes/$name/file; done`;
 
 /** The disruption budget in volumes.yaml blocks the drain, so the reset happens while the pods run. */
-const DRAIN = { timeout: 5, onFailure: "continue" } as const;
+const DRAIN = { timeout: 5, protection: "none" } as const;
 
 const readBootId = (): Promise<string> => runOn(worker, "cat /proc/sys/kernel/random/boot_id");
 

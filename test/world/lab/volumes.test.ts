@@ -16,7 +16,7 @@ for name in db collector; do mkdir -p /srv/volumes/$name; echo $name >/srv/volum
 const WITH_WORKER = {
     controllers: [],
     workers: [w1],
-    workerInputs: { drain: { timeout: 5, onFailure: "continue" } },
+    workerInputs: { drain: { timeout: 5, protection: "none" } },
 } as const;
 
 /** Counts the lines of these files on w1 that match the pattern. */
