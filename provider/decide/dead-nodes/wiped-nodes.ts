@@ -4,7 +4,7 @@
  */
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
-import { type ClusterFacts, tryParseMemberId, type WipedNode } from "../../model/cluster";
+import { type ClusterFacts, type NodeObject, tryParseMemberId, type WipedNode } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/program/intent";
 import { buildNodeUrn } from "../../model/program/owner";
@@ -22,6 +22,10 @@ export function mayNeedOtherNodes(announced: Impact | undefined): boolean {
 
 export function isWipedMember(id: bigint, { wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): boolean {
     return memberIdsOf(wipedNodes).includes(id);
+}
+
+export function isWipedNode({ name }: NodeObject, { wipedNodes = [] }: ClusterFacts): boolean {
+    return wipedNodes.some(({ nodeName }) => nodeName === name);
 }
 
 /** For a preview, which does not probe for `erasedMembers`. */

@@ -17,7 +17,7 @@ import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { areWithinSkew } from "../upgrade/controller-versions";
 import { assessLiveness } from "../dead-nodes/liveness";
-import { isWipedMember, rebuildAdvice } from "../dead-nodes/wiped-nodes";
+import { isWipedMember, isWipedNode, rebuildAdvice } from "../dead-nodes/wiped-nodes";
 import { isUnmanaged } from "./autoscaled";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
@@ -194,7 +194,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         const transient = isTransient(node) || (workers.has(node) && mayFallWithinLimit);
         const advice: string[] = [];
         if (awaitsNetwork(node)) advice.push(CNI_ADVICE);
-        const isWiped = cluster.wipedNodes?.some(({ nodeName }) => nodeName === node.name) === true;
+        const isWiped = isWipedNode(node, cluster);
         const isStale = !isWiped && isDeletableDeadNode(node, cluster);
         if (isWiped) advice.push(rebuildAdvice(cluster));
         if (isStale && !isUnmanaged(node)) advice.push(REFRESH_ADVICE);

@@ -8,7 +8,7 @@ import { type ClusterFacts, memberIdToHex, tryParseMemberId, type NodeObject } f
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
 import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/membership/node-identity";
-import { stackOfOwner } from "../../model/program/owner";
+import { areInSameStack, stackOfOwner } from "../../model/program/owner";
 import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { hasHeartbeat } from "../dead-nodes/liveness";
 import { listUnneededForJoin } from "../dead-nodes/wiped-nodes";
@@ -52,7 +52,7 @@ export function departingControllers(cluster: ClusterFacts, owner: string, depar
 /** The other nodes of `owner`'s stack that are down, and that the program keeps. */
 export function listKeptDownNodes(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
     const selectKept = (kind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] => {
-        const others = nodes.filter((node) => node.owner !== owner && stackOfOwner(node.owner) === stackOfOwner(owner));
+        const others = nodes.filter((node) => node.owner !== owner && areInSameStack(node.owner, owner));
         const departing = selectDepartingNodes(kind, others, owner, departures, { includesReleased: true });
         return others.filter((node) => !departing.includes(node));
     };

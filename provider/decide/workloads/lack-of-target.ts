@@ -2,14 +2,11 @@
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { WorkloadPod } from "../../model/drains/workloads";
 import { hasUndecidedNodes, type RemovalContext } from "../../model/program/manifest";
+import { isWipedNode } from "../dead-nodes/wiped-nodes";
 import { keepsPodsOff, parseTaint } from "../host/taints";
 import { mayBeEdited } from "./room";
 import { expectsNewNode } from "./successors";
 import { areTaintsTolerated, matchesNodeAffinity } from "./volumes";
-
-export function isWipedNode({ name }: NodeObject, { wipedNodes = [] }: ClusterFacts): boolean {
-    return wipedNodes.some(({ nodeName }) => nodeName === name);
-}
 
 /** The wiped candidates, which only a rebuild makes usable. Undefined if anything else may yield a Node for the pods. */
 export function findLiftingNodes(

@@ -43,8 +43,8 @@ function matches({ namespace, selector }: RuleScope, subject: RuleSubject): bool
 }
 
 /** The remaining nodes agree to move a volume if each has a rule for it, even if these rules are worded differently. */
-function inheritsMove({ inheritedMoves }: RuleSettings, selects: (scope: RuleScope) => boolean): boolean {
-    return inheritedMoves?.every((scopes) => scopes.some(selects)) === true;
+function agreeToMove(moves: DrainSettings["inheritedMoves"], selects: (scope: RuleScope) => boolean): boolean {
+    return moves?.every((scopes) => scopes.some(selects)) === true;
 }
 
 export function withoutInheritedMoves<Settings extends RuleSettings>(
@@ -56,8 +56,8 @@ export function withoutInheritedMoves<Settings extends RuleSettings>(
 
 /** The remaining nodes agree to move the volume, but the removal does not inherit that. */
 export function ignoresMove(settings: DrainSettings, subject: RuleSubject): boolean {
-    const isAgreed = settings.ignoredMoves?.every((scopes) => scopes.some((scope) => matches(scope, subject)));
-    return isAgreed === true && treatmentOf(settings, subject).volumes === undefined;
+    const isAgreed = agreeToMove(settings.ignoredMoves, (scope) => matches(scope, subject));
+    return isAgreed && treatmentOf(settings, subject).volumes === undefined;
 }
 
 /** For each field, the first matching rule that sets it decides. An inherited move comes last. */
@@ -69,7 +69,9 @@ export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treat
     return {
         pods: first("pods") ?? "evict",
         order: first("order") ?? 0,
-        volumes: first("volumes") ?? (inheritsMove(settings, (scope) => matches(scope, subject)) ? "move" : undefined),
+        volumes:
+            first("volumes") ??
+            (agreeToMove(settings.inheritedMoves, (scope) => matches(scope, subject)) ? "move" : undefined),
         syncCommands: synced === "ready" ? [] : synced,
     };
 }
@@ -108,7 +110,7 @@ export function isStillAwaited(settings: RuleSettings, { namespace, podLabels }:
 }
 
 export function hasVolumeRule(settings: RuleSettings, ...fates: Treatment["volumes"][]): boolean {
-    if (fates.includes("move") && inheritsMove(settings, () => true)) return true;
+    if (fates.includes("move") && agreeToMove(settings.inheritedMoves, () => true)) return true;
     return rulesOf(settings).some(({ volumes }) => fates.includes(volumes));
 }
 

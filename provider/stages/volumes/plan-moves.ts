@@ -2,8 +2,8 @@
 import { Deadline } from "../../basics/deadline";
 import { adviceText, MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { rebuildAdvice } from "../../decide/dead-nodes/wiped-nodes";
-import { findLiftingNodes, isWipedNode } from "../../decide/workloads/lack-of-target";
+import { isWipedNode, rebuildAdvice } from "../../decide/dead-nodes/wiped-nodes";
+import { findLiftingNodes } from "../../decide/workloads/lack-of-target";
 import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
 import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
