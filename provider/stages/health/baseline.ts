@@ -10,16 +10,19 @@ import type { Deadline } from "../../basics/deadline";
 import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { failingByNode, failingComponents, type SystemPodFacts } from "../../decide/health/system-pods";
-import { filterHealth, type NodeHealth, POD_CHECK_PREFIX, withoutReasons } from "../../model/checks/health";
+import { isRoutineRollout } from "../../decide/settings/agent-rollout";
+import { filterHealth, type NodeHealth, PASSED, POD_CHECK_PREFIX, withoutReasons } from "../../model/checks/health";
 import { findNodeByName } from "../../model/membership/node-lookup";
-import { FAILING_PODS_ANNOTATION, failingBeforeUpgrade } from "../../model/checks/system-pods";
+import { FAILING_PODS_ANNOTATION, failingBeforeUpgrade, KONNECTIVITY_AGENT } from "../../model/checks/system-pods";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { measureBalancerRotation } from "../checks/load-balancer-rotation";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { measureNetwork, readSystemFacts, healthFromStatuses } from "./measure";
+import { observeCluster } from "./observe-cluster";
 
 const STAGE = "measuring the node's health";
+const AGENT_CHECK = POD_CHECK_PREFIX + KONNECTIVITY_AGENT;
 
 /**
  * Measures the baseline, unless an earlier attempt has saved a baseline in the marker (pulumi-mke's state file on the
@@ -72,11 +75,19 @@ async function measureNodeHealth(
     // If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
     if (mayHaveStaleNetwork(hostFacts.podNetwork, node)) return toleratedFailures;
     const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
+    const statuses = healthFromStatuses(facts);
     return {
         ...toleratedFailures,
-        ...filterHealth(healthFromStatuses(facts), (_, { status }) => status === "ok"),
+        ...filterHealth(statuses, (_, { status }) => status === "ok"),
+        ...(!isUpgrade && (await isAgentBeingReplaced(operation, statuses)) && { [AGENT_CHECK]: PASSED }),
         ...filterHealth(network, (_, { status }) => status !== "pending"),
     };
+}
+
+/** A change of settings does not await the rollout of konnectivity's agents, which may therefore be at this node now. */
+async function isAgentBeingReplaced({ cluster }: HostOperation, statuses: NodeHealth): Promise<boolean> {
+    if (statuses[AGENT_CHECK]?.status !== "failing") return false;
+    return isRoutineRollout(await observeCluster(cluster, { nodeNames: [], sources: new Map() }));
 }
 
 /**

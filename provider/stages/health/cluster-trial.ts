@@ -124,10 +124,12 @@ export const beginClusterTrial = stage(
             ? []
             : [...new Set([...Object.keys(harm), ...lookupsAtRisk.map((name) => `DNS/${name}`)])];
         const followsRollback = isRetry && ownRecord?.isReverted === true && hasSuccessor(operation);
+        // The restart also loads the manual edits of k0s.yaml. An unfinished change has rewritten that file itself.
+        const loadsManualEdit = hostFacts.nextStart?.isConfigNewer === true && ownRecord === undefined;
         const baseline = {
             ...before,
             tolerated,
-            acceptsOneAgent: before.acceptsOneAgent && !changesImages && !concernsAgents(changes),
+            acceptsOneAgent: before.acceptsOneAgent && !changesImages && !loadsManualEdit && !concernsAgents(changes),
             ...(inherited.length === 0 && !followsRollback && { operationId: id }),
         };
         await operation.heldLock.assertHeld();

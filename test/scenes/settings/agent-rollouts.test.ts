@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
-import { holdersOf, withSpec } from "../../world/engine/settings";
+import { holdersOf, K0S_YAML, withSpec } from "../../world/engine/settings";
 import { KonnectivityAgents } from "../../world/sim/k0s/konnectivity";
 import { Manifests } from "../../world/sim/k0s/manifests";
+import { readConfig } from "../../world/sim/k0s/node-config";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
@@ -115,6 +116,37 @@ describeScenes("the rollouts of konnectivity's agents that a controller's restar
             const atTurns = watchTurns(scene, agents, ["c2"]);
             await scene.up(edit);
             assert.deepEqual(atTurns, [true]);
+        },
+    },
+    {
+        title: "a worker's edit fails if it breaks the agent that was just being replaced",
+        start: { ...START, plain: true },
+        async play(scene) {
+            const agents = await addAgents(scene);
+            await scene.up(EDIT);
+            const name = agents.unavailableOn ?? assert.fail("no agent is being replaced");
+            scene.once(isRestart, () => {
+                agents.canConnect = (nodeName) => nodeName !== name;
+                agents.disconnect(name);
+            });
+            const per = { [name]: { environment: { HTTPS_PROXY: "http://proxy.invalid" } } };
+            assert.match(await scene.tryUp({ ...EDIT, per }), /konnectivity-agent/);
+        },
+    },
+    {
+        title: "an unrelated edit waits for every agent if its restart loads a manual edit of k0s.yaml",
+        start: { ...START, pools: { pool: "w1 w2 w3 w4 w5 w6" } },
+        async play(scene) {
+            const agents = await addAgents(scene);
+            for (const host of CONTROLLERS.map((name) => scene.sim.getHost(name))) {
+                const config = readConfig(host, K0S_YAML);
+                const spec = { ...config.spec, images: { default_pull_policy: "Never" } };
+                host.files.write(K0S_YAML, JSON.stringify({ ...config, spec }), 0o600);
+            }
+            const leadsWithEdit = () =>
+                JSON.stringify(scene.sim.cluster.leader.holder?.config.raw ?? {}).includes("Never");
+            agents.canConnect = (name) => name !== "w6" || !leadsWithEdit();
+            assert.match(await scene.tryUp(EDIT), /konnectivity-agent/);
         },
     },
 ]);

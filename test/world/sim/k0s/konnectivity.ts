@@ -45,6 +45,17 @@ export class KonnectivityAgents {
         return [...this.agents.values()].every((agent) => this.isUpToDate(agent) && agent.isReady && !agent.deletedAt);
     }
 
+    /** The Node whose agent is terminating or starting, if any. */
+    get unavailableOn(): string | undefined {
+        return [...this.agents].find(([, { isReady, deletedAt }]) => deletedAt !== undefined || !isReady)?.[0];
+    }
+
+    /** Makes the Node's agent lose its connections. */
+    disconnect(nodeName: string): void {
+        const agent = this.agents.get(nodeName);
+        if (agent !== undefined) this.setReady(agent, false);
+    }
+
     private isUpToDate({ template }: Agent): boolean {
         return template === this.template;
     }
@@ -103,9 +114,9 @@ export class KonnectivityAgents {
         return agent;
     }
 
-    private setReady(agent: Agent): void {
-        agent.isReady = true;
-        const status = scheduledStatus({ ready: true }, { lastTransitionTime: this.cluster.now() });
+    private setReady(agent: Agent, ready = true): void {
+        agent.isReady = ready;
+        const status = scheduledStatus({ ready }, { lastTransitionTime: this.cluster.now() });
         this.cluster.store.patchStatus(RESOURCES.pods, agent.name, status, SYSTEM);
     }
 
