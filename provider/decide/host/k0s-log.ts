@@ -17,6 +17,9 @@ const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
  */
 const SANDBOX_NOISE = /^Failed to create sandbox for pod "[^"]*": (rpc error: code = \w+ desc = )?| "[0-9a-f]{64}"/g;
 const BUNDLE_MESSAGE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
+/** containerd's own lines, which k0s quotes. The plugin has the same ID in containerd 1 and 2. */
+const CONTAINERD_START = /msg=\\*"starting containerd\\*"/;
+const CRI_FAILURE = /failed to load plugin.*\bio\.containerd\.grpc\.v1\.cri\b/;
 /** What k0s itself prints before it exits. OpenRC reports the exit in no other way. */
 export const FATAL_LINE = /^Error: /;
 /** The processes that k0s waits for when it starts, by their names in a `FATAL_LINE`. */
@@ -37,6 +40,8 @@ export interface LogFindings {
     readonly errors: readonly string[];
     /** The last line about an image bundle. */
     readonly bundle: BundleLine | undefined;
+    /** Whether the CRI plugin failed at containerd's last start. Undefined if the log no longer shows that start. */
+    readonly hasCriFailed: boolean | undefined;
     readonly lines: readonly string[];
 }
 
@@ -69,7 +74,15 @@ export function analyzeK0sLog(log: string): LogFindings {
             errors.set(source, error);
         }
     }
-    return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle, lines };
+    const containerdLine = lines.findLast((line) => CONTAINERD_START.test(line) || CRI_FAILURE.test(line));
+    const hasCriFailed = containerdLine === undefined ? undefined : CRI_FAILURE.test(containerdLine);
+    return {
+        faults: [...faults.values()],
+        errors: [...errors.values()].slice(-MAX_ERRORS),
+        bundle,
+        hasCriFailed,
+        lines,
+    };
 }
 
 /** The last errors of these processes, each of which k0s supervises. */

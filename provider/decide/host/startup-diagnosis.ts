@@ -63,6 +63,7 @@ export interface StartupDiagnosis {
 interface DiagnosisHistory {
     /** The latest log line about an image bundle. */
     readonly bundle: LogFindings["bundle"];
+    readonly hasCriFailed: boolean;
     /** The log's last line, if every line since that of `bundle` has been seen. */
     readonly seenUntil: string | undefined;
     /** The `observedAt` since which requests to the node-local load balancer have failed. */
@@ -113,7 +114,9 @@ export function diagnoseStartup(
         bundle?.importing === undefined
             ? undefined
             : { summary: `k0s ${isLogComplete ? "is" : "may still be"} importing ${bundle.importing}` };
+    const hasCriFailed = log.hasCriFailed ?? previous?.history.hasCriFailed ?? false;
     const cause =
+        (hasCriFailed ? CRI_CAUSE : undefined) ??
         (isLogComplete ? importing : undefined) ??
         (primaryFault && { summary: describeFault(primaryFault), advice: adviceFor(primaryFault, node) }) ??
         (isBalancerLate && balancer !== undefined ? balancerCause(balancer, node) : importing);
@@ -128,6 +131,7 @@ export function diagnoseStartup(
         isPermanent: permanentFault !== undefined,
         history: {
             bundle,
+            hasCriFailed,
             seenUntil: isLogComplete ? log.lines.at(-1) : undefined,
             balancerFailsSince,
             faults: trackedFaults,
@@ -140,6 +144,12 @@ interface Cause {
     readonly summary: string;
     readonly advice?: string;
 }
+
+/** containerd's own error is not quoted, because it may contain a password from a drop-in. */
+const CRI_CAUSE: Cause = {
+    summary: "containerd's CRI plugin does not load",
+    advice: "Search the journal for `failed to load plugin`, and correct the drop-ins in /etc/k0s/containerd.d (`files`).",
+};
 
 /** The balancer's address, if the last errors include a failed request to it. */
 function findFailingBalancer({ errors }: LogFindings): string | undefined {
