@@ -109,14 +109,18 @@ function skipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs, cause: unknown):
 }
 
 /** The `drift` entry for an attempt that fails after changing the host. Any entry makes the next `up` update the node. */
-function driftAfterFailure({ olds, newInputs }: UpdateRequest, attempt: UpdateAttempt): FixedDriftKind | undefined {
+function driftAfterFailure(
+    { run, olds, newInputs }: UpdateRequest,
+    attempt: UpdateAttempt,
+): FixedDriftKind | undefined {
     // The error fails a controller's delete, whose state must not get this worker's outputs.
     if (attempt.work === "redirect") return undefined;
     if (attempt.work === "prepared")
         return needsUpgrade(olds, newInputs) ? "upgrade-interrupted" : "maintenance-interrupted";
     // After a failed turn, the entry also makes the next `up` update this node before the other nodes. Any status but
-    // "ready" already causes an update.
-    return attempt.hasTurn || olds.status === "ready" ? "update-failed" : undefined;
+    // "ready" already causes an update, unless only this run's `diff` has found it, and the state does not have it.
+    const mayBeStoredAsReady = olds.status === "ready" || run.outputs.refreshed.has(olds.token);
+    return attempt.hasTurn || mayBeStoredAsReady ? "update-failed" : undefined;
 }
 
 async function resumeJoin(node: StoredNode, options: AttemptOptions): Promise<AttemptOutcome> {
