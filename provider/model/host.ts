@@ -212,6 +212,8 @@ export interface HostMarker {
      * unchanged files. An entry is recorded before its file is written, with an mtime of 0.
      */
     readonly files?: Readonly<Record<string, string>>;
+    /** The former entries of `files`. The state still has them if the update that deleted the files did not complete. */
+    readonly deletedFiles?: readonly string[];
     /** What pulumi-mke created on the host besides k0s. Each item is recorded before it is created. */
     readonly put?: CreatedOnHost;
     /** The progress of the `maintenance` input, which runs the user's commands and reboots the host. */
@@ -220,6 +222,8 @@ export interface HostMarker {
     readonly baseline?: NodeHealth;
     /** A change has yet to be verified, and the host has its `RestorePoint`. */
     readonly hasRestorePoint?: true;
+    /** Changed containerd drop-ins have yet to be checked, and the host has the old ones. */
+    readonly hasSavedDropIns?: true;
     /** Fingerprints of the API server's encryption keys, from before the last change of their file. */
     readonly loadedKeys?: LoadedKeysRecord;
 }

@@ -20,13 +20,13 @@ import { isNodeWorking } from "../decide/repair/repair-plan";
 import { type UpdateStep, causesDisruption, hasChange } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { isImageBundle } from "../model/machine/image-bundles";
+import { minorsBehind } from "../model/versions/k0s-version";
 import { isContainerdDropIn } from "../model/versions/upgrade";
 import { warnUnlessCertsRenewed } from "../stages/checks/renewed-certificates";
-import { waitForContainerd } from "../stages/files/containerd-restart";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
-import { type SavedDropIns, saveDropIns } from "../stages/files/saved-drop-ins";
+import { hasSavedDropIns } from "../stages/files/saved-drop-ins";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireWritesAfterReload } from "../stages/health/writes";
 import { recordCommandsDone } from "../stages/maintenance/progress";
@@ -42,7 +42,7 @@ import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
 import { retireOldBundles } from "../stages/upgrade/image-bundles";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
-import { requireCriOrRollBack } from "./drop-in-rollback";
+import { withDropInRollback } from "./drop-in-rollback";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
@@ -88,31 +88,25 @@ type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => 
 const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> = {
     // Writes the `files` input to the host.
     files: (operation, { changes, isResumed, sequence }) => {
-        // If k0s is running, it restarts containerd when a containerd drop-in changes.
-        const restartsContainerd = changes.dropIns && operation.hostFacts.status.state === "responding";
-        // A maintenance may have yet to install what the new drop-in needs, such as a snapshotter.
-        const checksCri = restartsContainerd && !hasChange(sequence, "commands", "reboot");
-        const oldDropIns = new StepResult<SavedDropIns | undefined>(undefined);
-        return [
-            () => saveRestorePoint(operation, changes.previous),
-            checksCri && (async () => (oldDropIns.value = await saveDropIns(operation))),
+        // The old settings and drop-ins may refer to the files of the last successful run.
+        const mayRollBack = changes.settings !== undefined || changes.dropIns || hasSavedDropIns(operation);
+        const writeFiles = [
             step(syncManifests, { isJoin: false }),
             writeManagedFiles,
             requireWritesAfterReload,
-            // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
-            // callback keeps the files of the last successful run if the settings change, because the old settings may
-            // refer to those files.
-            isResumed && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
+            // The failed update may have been caused by a file that is now obsolete, so remove such files early.
+            isResumed && step(removeObsoleteFilesExcept, changes, () => mayRollBack),
             changes.dropIns && step(removeOldDropIns, changes),
-            restartsContainerd && waitForContainerd,
-            checksCri && step(requireCriOrRollBack, oldDropIns),
         ];
+        // Maintenance commands may have yet to install what the new drop-in needs, such as a snapshotter.
+        const trial = { writesDropIns: changes.dropIns, isCheckPostponed: hasChange(sequence, "commands") };
+        return [() => saveRestorePoint(operation, changes.previous), step(withDropInRollback, writeFiles, trial)];
     },
     // Upgrades k0s, or rolls back an unfinished upgrade.
     version: (_, context) => step(changeVersion, context),
     // Runs the user's `maintenance.commands`, such as OS patches.
     commands: (operation, context) => [
-        patchHost,
+        step(withDropInRollback, patchHost, { writesDropIns: false }),
         // The commands may have created or deleted files. Before a working node restarts, check that k0s has the files
         // that it needs.
         isNodeWorking(context.repair) &&
@@ -174,6 +168,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
             step(switchVersion, {
                 changes,
                 isStopped,
+                checksDropIns: !isStopped && minorsBehind(upgrade.from, upgrade.to) === 0,
                 // A stopped k0s may not have imported the images of the system pods that still have the old version.
                 replaceBinary: [
                     step(swapBinary, upgrade),

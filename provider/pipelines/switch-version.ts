@@ -10,6 +10,7 @@ import { isContainerdDropIn } from "../model/versions/upgrade";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { relabelBinaries } from "../stages/files/label-selinux";
 import { findObsoleteFiles, removeManagedFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { discardSavedDropIns, hasSavedDropIns } from "../stages/files/saved-drop-ins";
 import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
@@ -19,18 +20,21 @@ import { reinstateOldBundles, waitForPendingImports, wasRetired } from "../stage
 import { verifyVersion } from "../stages/upgrade/progress";
 import { saveRestorePoint } from "../stages/service/restore-point";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
+import { withDropInRollback } from "./drop-in-rollback";
 import { pipeline, step, type Steps } from "./pipeline";
 import { RESTART_ONLY_PLAN } from "./reconfigure-node";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
-type FileChanges = Pick<Changes, "files" | "previous">;
+type FileChanges = Pick<Changes, "files" | "dropIns" | "previous">;
 
 interface VersionSwitch {
     readonly changes: FileChanges;
     readonly replaceBinary: Steps<HostOperation>;
     /** True if the k0s service is stopped, so it must be enabled and started instead of restarted. */
     readonly isStopped: boolean;
+    /** True if the running containerd can show whether the other version's will accept the drop-ins. */
+    readonly checksDropIns?: boolean;
 }
 
 /**
@@ -55,19 +59,29 @@ export const prepareToStop = pipeline((_: HostOperation) => [
 
 /** Restarts k0s with another binary. */
 export const switchVersion = pipeline(
-    (operation: HostOperation, { changes, replaceBinary, isStopped }: VersionSwitch) => [
-        // No backup has waited for them if another controller has joined at the new version since the preparation.
-        operation.kind === "controller" && waitForPendingImports,
-        prepareToStop,
-        operation.kind === "controller" && extendLockLease,
-        // This start loads new encryption keys, and no other rollback could bring back the old ones.
-        () => operation.progress.keyChange && saveFilesAndWatchRestart(operation, changes),
-        // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
-        // for the other version.
-        changes.files && [step(syncManifests, { isJoin: false }), writeManagedFiles, step(removeOldDropIns, changes)],
-        replaceBinary,
-        step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
-    ],
+    (operation: HostOperation, { changes, replaceBinary, isStopped, checksDropIns }: VersionSwitch) => {
+        const writeFiles = changes.files && [
+            step(syncManifests, { isJoin: false }),
+            writeManagedFiles,
+            step(removeOldDropIns, changes),
+        ];
+        const triesDropIns = checksDropIns === true && (changes.dropIns || hasSavedDropIns(operation));
+        return [
+            // No backup has waited for them if another controller has joined at the new version since the preparation.
+            operation.kind === "controller" && waitForPendingImports,
+            prepareToStop,
+            operation.kind === "controller" && extendLockLease,
+            // This start loads new encryption keys, and no other rollback could bring back the old ones.
+            () => operation.progress.keyChange && saveFilesAndWatchRestart(operation, changes),
+            // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
+            // for the other version. Nor may that version understand the saved ones.
+            triesDropIns
+                ? [step(withDropInRollback, writeFiles, { writesDropIns: changes.dropIns }), requireRestartable]
+                : [discardSavedDropIns, writeFiles],
+            replaceBinary,
+            step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
+        ];
+    },
 );
 
 async function saveFilesAndWatchRestart(operation: HostOperation, changes: FileChanges): Promise<void> {

@@ -18,6 +18,7 @@ import { findNodeByName } from "../model/membership/node-lookup";
 import type { TurnKind } from "../model/rollout/rollout-turn";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { requireNoRevertedPeer } from "../stages/checks/setting-effects";
+import { discardSavedDropIns } from "../stages/files/saved-drop-ins";
 import { takeBaseline, tolerateSystemPods } from "../stages/health/baseline";
 import { beginClusterTrial, waitForWorkingCluster } from "../stages/health/cluster-trial";
 import { hasUpgradeHooks } from "../stages/health/node-pods";
@@ -103,6 +104,7 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         ],
         finishing: [
             discardRestorePoint,
+            discardSavedDropIns,
             restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
             operation.kind === "controller" && [

@@ -153,6 +153,7 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         ...progress.marker,
     };
     const { flags = [], files = {}, environment, applied, lacking, maintenance, baseline } = entries;
+    const { deletedFiles = [], hasRestorePoint, hasSavedDropIns, loadedKeys } = entries;
     return {
         version: 1,
         owner: inputs.owner,
@@ -164,8 +165,9 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: getCreatedItems(operation), environment, applied, maintenance }),
         ...(record?.kind !== "add" && omitUndefined({ baseline })),
-        ...omitUndefined({ lacking, hasRestorePoint: entries.hasRestorePoint, loadedKeys: entries.loadedKeys }),
+        ...omitUndefined({ lacking, hasRestorePoint, hasSavedDropIns, loadedKeys }),
         ...(Object.keys(files).length === 0 ? {} : { files }),
+        ...(deletedFiles.length === 0 ? {} : { deletedFiles }),
         ...(flags.length === 0 ? {} : { flags }),
     };
 }

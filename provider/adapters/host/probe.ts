@@ -157,6 +157,7 @@ function parseMarker(text: string): HostMarker {
     if (marker.operation !== undefined && !isOperationRecord(marker.operation)) throw new Error("operation is missing");
     if (marker.put !== undefined) validateCreatedItems(marker.put);
     if (marker.flags !== undefined) requireStringList("flags", marker.flags);
+    if (marker.deletedFiles !== undefined) requireStringList("deletedFiles", marker.deletedFiles);
     if (marker.lacking !== undefined) requireStringList("lacking", marker.lacking);
     if (marker.environment !== undefined) requireStringList("environment", [marker.environment]);
     if (marker.applied !== undefined && !isAppliedInputs(marker.applied)) throw new Error("applied is malformed");

@@ -4,6 +4,7 @@ import { InputError, messageOf } from "../../basics/errors";
 import type { HostMarker } from "../../model/host";
 import { HostVolumes } from "./host-volumes";
 import { LOADED_KEY_FILE_PATH } from "../../model/settings/key-change";
+import { SAVED_DROP_INS_PATH } from "../../model/machine/saved-drop-ins";
 import { RESTORE_POINT_PATH } from "../../model/settings/restore-point";
 import { MARKER_PATH } from "./probe";
 import type { NodeKind } from "../../model/inputs";
@@ -102,7 +103,7 @@ class SshHost extends UnboundSshHost implements Host {
     async removeMarker(deadline: Deadline): Promise<void> {
         // The script also removes `EMPTY_DIRECTORY`, if no files remain in that directory.
         const values = {
-            FILES: [RESTORE_POINT_PATH, LOADED_KEY_FILE_PATH, MARKER_PATH].join("\n"),
+            FILES: [RESTORE_POINT_PATH, LOADED_KEY_FILE_PATH, SAVED_DROP_INS_PATH, MARKER_PATH].join("\n"),
             EMPTY_DIRECTORY: MARKER_PATH.slice(0, MARKER_PATH.lastIndexOf("/")),
         };
         const remove = () => this.runScript("remove-files", values, "removing the marker", deadline);

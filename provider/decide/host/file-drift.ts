@@ -12,7 +12,7 @@ export function findDriftedFiles(
     actualFiles: HostFacts["files"] = {},
     desiredFiles: NodeInputs["files"],
 ): string[] {
-    return Object.keys(marker?.files ?? {}).filter((path) => {
+    return listWrittenPaths(marker).filter((path) => {
         const desiredFile = desiredFiles[path];
         const actualFile = actualFiles[path];
         if (desiredFile === undefined) return actualFile !== undefined;
@@ -21,6 +21,11 @@ export function findDriftedFiles(
         if (desiredChecksum !== undefined && actualFile?.sum !== desiredChecksum) return true;
         return actualFile !== undefined && !hasModeAndOwner(actualFile, desiredFile);
     });
+}
+
+/** The paths that pulumi-mke has written for the `files` input, including those that it has deleted since. */
+export function listWrittenPaths({ files = {}, deletedFiles = [] }: Partial<HostMarker> = {}): string[] {
+    return [...new Set([...Object.keys(files), ...deletedFiles])];
 }
 
 /** The paths that an update may write or remove. `actualFiles` has only the files that pulumi-mke wrote. */

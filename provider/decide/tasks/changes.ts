@@ -13,7 +13,7 @@ import { type HostFacts, type StoredNodeSettings, type OperationRecord, RECONFIG
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { settingsOf, findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
-import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
+import { pathsWithChangedContent, findDriftedFiles, listWrittenPaths } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
 import { findFailingProcesses } from "../host/processes";
 import { mergeUnitArgs } from "../host/unit-flags";
@@ -110,8 +110,9 @@ export function computeChanges(
 /** The edited containerd drop-ins, unless the update may restart containerd. */
 export function listKeptDropIns({ role, files }: NodeInputs, host: HostFacts, limit: Impact | undefined): string[] {
     if (role === "controller" || permits(limit, "runtime")) return [];
+    const writtenPaths = listWrittenPaths(ownershipMarkerOf(host));
     return pathsWithChangedContent(host.files, files).filter(
-        (path) => isContainerdDropIn(path) && path in files && ownershipMarkerOf(host)?.files?.[path] !== undefined,
+        (path) => isContainerdDropIn(path) && path in files && writtenPaths.includes(path),
     );
 }
 

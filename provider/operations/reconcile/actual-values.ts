@@ -5,6 +5,7 @@ import { findUneditableReason, setsVariable } from "../../adapters/k0s/unit-file
 import { Deadline } from "../../basics/deadline";
 import { tryReadYaml } from "../../cluster/config-files";
 import { findDifferingFlags } from "../../decide/declared/flags";
+import { listWrittenPaths } from "../../decide/host/file-drift";
 import { isOtherMachine, ownershipMarkerOf } from "../../decide/identity/identity";
 import type { Situation } from "../../decide/tasks/facts";
 import type { ActualValues, ServiceDefinition } from "../../model/settings/declared-values";
@@ -45,10 +46,10 @@ async function readConfigs({ inputs, target, cluster }: Session, args: readonly 
 
 /** An image bundle only has to exist, because hashing gigabytes would slow down every refresh. */
 async function findDifferingFiles({ inputs, target }: Session, host: HostFacts): Promise<string[]> {
-    const writtenFiles = ownershipMarkerOf(host)?.files ?? {};
+    const writtenPaths = listWrittenPaths(ownershipMarkerOf(host));
     const paths: string[] = [];
     for (const [path, file] of Object.entries(inputs.files)) {
-        const checksum = path in writtenFiles ? undefined : desiredSha256(file);
+        const checksum = writtenPaths.includes(path) ? undefined : desiredSha256(file);
         if (checksum === undefined) continue;
         const isInPlace = isImageBundle(path, inputs)
             ? await target.exists(path, commandDeadline())

@@ -37,7 +37,7 @@ import { isRecordedAs } from "../../model/machine/recorded-files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/versions/k0s-version";
 import type { InstallContext } from "../operation";
-import { recordedFiles, recordManagedFiles, getCreatedItems } from "../record-operation";
+import { currentMarker, recordedFiles, recordManagedFiles, getCreatedItems, updateMarker } from "../record-operation";
 import { action, loggedStage, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { parentDirectories, isManagedFile } from "./copy-files";
@@ -124,10 +124,21 @@ export const writeManagedFiles = onlyIf(
             // Save the final entries. `{}` leaves the marker's list of created paths unchanged.
             if (!isDeepStrictEqual(markerEntries, recordedFiles(operation)))
                 await recordManagedFiles(operation, markerEntries, {}, deadline);
+            await forgetDeletions(operation, deadline);
             return filesToWrite.length === 0 ? nothingToDo("up to date") : formatCount(filesToWrite.length, "file");
         },
     ),
 );
+
+/** A deleted file that the program lists again is in place now, even if an administrator has put it there. */
+async function forgetDeletions(operation: InstallContext, deadline: Deadline): Promise<void> {
+    const { inputs, valueChanges } = operation;
+    const { deletedFiles: all = [] } = currentMarker(operation);
+    const deletedFiles = all.filter(
+        (path) => !(path in inputs.files) || valueChanges?.keptFiles.includes(path) === true,
+    );
+    if (deletedFiles.length < all.length) await updateMarker(operation, { deletedFiles }, deadline);
+}
 
 /** Deletes the managed files that the program no longer lists. `previousFiles` is the previous `files` input. */
 export const removeObsoleteFiles = action(
@@ -157,6 +168,9 @@ export const removeManagedFiles = onlyIf(
             const remainingEntries = Object.entries(recordedFiles(operation)).filter(
                 ([path]) => !pathsToRemove.includes(path),
             );
+            const { deletedFiles = [] } = currentMarker(operation);
+            const declaredPaths = pathsToRemove.filter((path) => !hasTemporaryName(path));
+            operation.progress.marker.deletedFiles = [...new Set([...deletedFiles, ...declaredPaths])];
             await recordManagedFiles(
                 operation,
                 Object.fromEntries(remainingEntries),

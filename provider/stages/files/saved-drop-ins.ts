@@ -1,96 +1,96 @@
-/** Saves and restores the containerd drop-ins that an update changes, and checks containerd's CRI plugin with them. */
+/** Saves the containerd drop-ins that an update changes on the host, so that this run or the next can restore them. */
 import type { FileFacts } from "../../adapters/host/host-assets";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { pathsWithChangedContent } from "../../decide/host/file-drift";
+import { isRecordedAs } from "../../model/machine/recorded-files";
+import { SAVED_DROP_INS_PATH, type SavedDropIn } from "../../model/machine/saved-drop-ins";
+import { parseJsonObject } from "../../model/raw-object";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
-import type { HostOperation } from "../operation";
-import { recordedFiles, recordManagedFiles } from "../record-operation";
-import { loggedStage, stage, stageValue } from "../stage";
+import type { HostContext, HostOperation } from "../operation";
+import { currentMarker, recordedFiles, recordManagedFiles, updateMarker } from "../record-operation";
+import { loggedStage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { k0sPathIfContainerdRuns } from "../upgrade/image-bundles";
 import { isManagedFile } from "./copy-files";
 
-export const CRI_CHECK_STAGE = "checking containerd's CRI plugin";
-const RESTORE_STAGE = "restoring containerd drop-ins";
-
-/** The state of a node on which the CRI plugin was loaded. */
-export interface SavedDropIns {
-    readonly k0sPath: string;
-    readonly files: readonly SavedDropIn[];
+export function hasSavedDropIns(host: HostContext): boolean {
+    return currentMarker(host).hasSavedDropIns === true;
 }
 
-interface SavedDropIn extends FileFacts {
-    /** Undefined if the file did not exist. */
-    readonly content: Buffer | undefined;
-    readonly isManaged: boolean;
-    readonly markerEntry: string | undefined;
+export async function readSavedDropIns(host: HostContext): Promise<readonly SavedDropIn[]> {
+    if (!hasSavedDropIns(host)) return [];
+    const { files } = parseJsonObject((await host.target.readFile(SAVED_DROP_INS_PATH, commandDeadline()))?.toString());
+    return Array.isArray(files) ? (files as SavedDropIn[]) : [];
 }
 
-/** Reads the drop-ins that the update writes or deletes. Undefined if the CRI plugin does not work with them either. */
-export async function saveDropIns(operation: HostOperation): Promise<SavedDropIns | undefined> {
+/** Call before writing `files`. Saves nothing if the CRI plugin has failed for a reason other than an unfinished update. */
+export async function saveDropIns(operation: HostOperation): Promise<void> {
     const { target, hostFacts, inputs, valueChanges } = operation;
     const deadline = commandDeadline();
     const k0sPath = k0sPathIfContainerdRuns(operation);
-    if (k0sPath === undefined || (await target.assets.criStatus(k0sPath, deadline)) !== "loaded") return undefined;
+    const isLoaded = k0sPath !== undefined && (await target.assets.criStatus(k0sPath, deadline)) === "loaded";
+    if (!isLoaded && !hasSavedDropIns(operation)) return;
+    const saved = new Map((await readSavedDropIns(operation)).map((file) => [file.path, file]));
     const paths = pathsWithChangedContent(hostFacts.files, inputs.files).filter(
         (path) => isContainerdDropIn(path) && valueChanges?.keptFiles.includes(path) !== true,
     );
-    const files: SavedDropIn[] = [];
     for (const facts of await target.assets.statFiles(paths, deadline)) {
-        const content = await target.readFile(facts.path, deadline);
-        const markerEntry = recordedFiles(operation)[facts.path];
-        files.push({ ...facts, content, markerEntry, isManaged: isManagedFile(operation, facts.path) });
+        const { path, sha256 } = facts;
+        const earlier = saved.get(path);
+        // Only an administrator's repair replaces what an unfinished update has saved.
+        const isRepaired = isLoaded && sha256 !== undefined && !isRecordedAs(recordedFiles(operation), path, sha256);
+        if (earlier !== undefined && !isRepaired) continue;
+        const record = { isManaged: isManagedFile(operation, path), markerEntry: recordedFiles(operation)[path] };
+        saved.set(path, { ...(earlier ?? record), ...(await readDropIn(operation, facts, deadline)) });
     }
-    return { k0sPath, files };
+    if (saved.size === 0) return;
+    await target.writeFile(SAVED_DROP_INS_PATH, JSON.stringify({ files: [...saved.values()] }), 0o600, deadline);
+    await updateMarker(operation, { hasSavedDropIns: true }, deadline);
 }
 
-/** Waits until containerd responds. Returns undefined if it has loaded its CRI plugin. */
-export const findCriProblem = stage(
-    CRI_CHECK_STAGE,
-    2 * COMMAND_SECONDS,
-    async ({ target }: HostOperation, k0sPath: string, deadline: Deadline) => {
-        // The other half is for the last poll.
-        const startDeadline = deadline.within(deadline.remaining / 2);
-        const poll = async (): Promise<PollResult<string | undefined>> => {
-            const status = await target.assets.criStatus(k0sPath, deadline);
-            if (status === "loaded") return { done: undefined };
-            if (status === "failed") return { done: "containerd's CRI plugin does not load" };
-            const reason = "containerd does not respond";
-            return startDeadline.expired ? { done: reason } : { pendingReason: reason };
-        };
-        return stageValue(await waitFor({ stage: CRI_CHECK_STAGE, host: target.address, deadline, poll }));
-    },
-);
+export async function discardSavedDropIns(operation: HostOperation): Promise<void> {
+    if (!hasSavedDropIns(operation)) return;
+    await operation.target.removeFiles([SAVED_DROP_INS_PATH], commandDeadline());
+    await updateMarker(operation, { hasSavedDropIns: undefined }, commandDeadline());
+}
 
-/** Also restores the marker's entries, and waits until the CRI plugin has loaded. */
+/** Also restores the marker's entries. k0s then restarts containerd. */
 export const restoreDropIns = loggedStage(
-    RESTORE_STAGE,
-    2 * COMMAND_SECONDS,
-    async (operation: HostOperation, { k0sPath, files }: SavedDropIns, deadline: Deadline) => {
-        const { target, heldLock } = operation;
+    "restoring containerd drop-ins",
+    COMMAND_SECONDS,
+    async (operation: HostOperation, files: readonly SavedDropIn[], deadline: Deadline) => {
         const pathsOf = (isManaged: boolean): string[] =>
             files.filter((file) => file.isManaged === isManaged).map(({ path }) => path);
         const entries = { ...recordedFiles(operation) };
         for (const { path, markerEntry } of files) if (markerEntry !== undefined) entries[path] = markerEntry;
-        await heldLock.assertHeld();
+        await operation.heldLock.assertHeld();
         // As for any managed file, the marker lists it before it is written, and until it has been deleted.
         await recordManagedFiles(operation, entries, { files: pathsOf(true) }, deadline);
-        for (const { content, ...file } of files) {
-            if (content === undefined) await target.removeFiles([file.path], deadline);
-            else {
-                await target.writeFile(file.path, content, file.mode, deadline);
-                await target.assets.setOwnerAndMode([file], deadline);
-            }
-        }
+        for (const file of files) await writeDropIn(operation, file, deadline);
         const unrecorded = files.filter(({ markerEntry }) => markerEntry === undefined).map(({ path }) => path);
         const oldEntries = Object.fromEntries(Object.entries(entries).filter(([path]) => !unrecorded.includes(path)));
         await recordManagedFiles(operation, oldEntries, { deletedPaths: pathsOf(false) }, deadline);
-        // k0s restarts containerd again.
-        const poll = async (): Promise<PollResult<undefined>> =>
-            (await target.assets.criStatus(k0sPath, deadline)) === "loaded"
-                ? { done: undefined }
-                : { pendingReason: "containerd's CRI plugin has not loaded" };
-        await waitFor({ stage: RESTORE_STAGE, host: target.address, deadline, poll });
     },
     { runsAfterEngineExit: true },
 );
+
+/** Writes one of the new drop-ins again as it is, because nothing else makes k0s restart only containerd. */
+export async function touchDropIn(operation: HostOperation, files: readonly SavedDropIn[]): Promise<void> {
+    const deadline = commandDeadline();
+    const paths = files.map(({ path }) => path);
+    const facts = (await operation.target.assets.statFiles(paths, deadline)).find(({ kind }) => kind === "file");
+    if (facts !== undefined) await writeDropIn(operation, await readDropIn(operation, facts, deadline), deadline);
+}
+
+type DropInFile = Omit<SavedDropIn, "isManaged" | "markerEntry">;
+
+async function readDropIn({ target }: HostContext, facts: FileFacts, deadline: Deadline): Promise<DropInFile> {
+    const { path, mode, user, group } = facts;
+    return { path, mode, user, group, base64: (await target.readFile(path, deadline))?.toString("base64") };
+}
+
+async function writeDropIn({ target }: HostContext, file: DropInFile, deadline: Deadline): Promise<void> {
+    if (file.base64 === undefined) return target.removeFiles([file.path], deadline);
+    await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
+    await target.assets.setOwnerAndMode([file], deadline);
+}

@@ -94,7 +94,8 @@ const SERVICE_WRITES: Readonly<Record<string, Write>> = {
 /** Configuration, and what belongs to the service. */
 const JOIN_FILES = /^\/etc\/(k0s|systemd\/system\/k0scontroller\.service\.d)\//;
 const REMOVALS: Readonly<Record<string, Write>> = {
-    [`/etc/pulumi-mke/restore-point.json\n/etc/pulumi-mke/loaded-keys.json\n${MARKER}`]: "mark",
+    [`/etc/pulumi-mke/restore-point.json\n/etc/pulumi-mke/loaded-keys.json\n/etc/pulumi-mke/drop-ins.json\n${MARKER}`]:
+        "mark",
     "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.pulumi-mke-previous": "folders",
 };
 

@@ -1,24 +1,21 @@
 import assert from "node:assert/strict";
 import { posix } from "node:path";
-import { describeScenes } from "../../world/engine/describe-scenes";
-import { ran, type Scene } from "../../world/engine/scene";
-import { UNUSABLE_SOCKET } from "../../world/sim/scripts/managed-files";
+import { UNUSABLE_SOCKET } from "../../world/sim/k0s/containerd";
 import { DROP_IN, isRestart } from "../../world/support/upgrade";
+import {
+    BAD,
+    contentOn,
+    describeWithContainerd,
+    GOOD,
+    MIRRORS,
+    onPool,
+    OTHER_DROP_IN,
+    RESTORED,
+    start,
+    withDropIn,
+} from "./drop-in-scenes";
 
-const REGISTRY = 'plugins."io.containerd.cri.v1.images".registry';
-const GOOD = `version = 3\n[${REGISTRY}]\nconfig_path = "/etc/containerd/certs.d"\n`;
-const MIRRORS = `[${REGISTRY}.mirrors."docker.io"]\nendpoint = ["https://user:hunter2@mirror.invalid"]\n`;
-const BAD = GOOD + MIRRORS;
-const OTHER_DROP_IN = "/etc/k0s/containerd.d/other.toml";
-const RESTORED = /CRI plugin does not load after the change to [^]*old drop-ins were restored, and containerd works/;
-
-const start = { cp: "c1", pools: { pool: "w1 w2" } };
-const withDropIn = (content: string, path = DROP_IN) => ({ files: { [path]: { content, mode: "0640" } } });
-const onPool = (content: string, path = DROP_IN) => ({ args: { pool: withDropIn(content, path) } });
-const contentOn = ({ sim }: Scene, names: string, path = DROP_IN): (string | undefined)[] =>
-    names.split(" ").map((name) => sim.getHost(name).files.text(path));
-
-describeScenes("a containerd drop-in that stops the CRI plugin", __filename, [
+describeWithContainerd("a containerd drop-in that stops the CRI plugin", __filename, [
     {
         title: "is replaced by the old one on the first worker, also in a retry, without a restart of k0s",
         start,
@@ -95,14 +92,14 @@ describeScenes("a containerd drop-in that stops the CRI plugin", __filename, [
         },
     },
     {
-        title: "stays if maintenance commands follow, which may supply what it needs",
+        title: "is told from a slow containerd by a higher `timeouts.connect`, as advised",
         start: { cp: "c1", pools: { pool: "w1" } },
         async play(scene) {
-            const { files } = scene.sim.getHost("w1");
-            files.write(OTHER_DROP_IN, MIRRORS);
-            scene.once(ran("echo prepare"), () => files.remove(OTHER_DROP_IN));
-            const maintenance = { id: "1", reboot: "never" as const, commands: ["echo prepare"] };
-            await scene.up({ args: { pool: { ...withDropIn(GOOD), maintenance } } });
+            const { containerd } = scene.sim.getHost("w1");
+            Object.assign(containerd ?? assert.fail("no containerd"), { downtime: 90 });
+            assert.match(await scene.tryUp(onPool(GOOD)), /does not respond[^]*only slow, raise `timeouts.connect`/);
+            await scene.wait();
+            await scene.up({ ...onPool(GOOD), all: { timeouts: { connect: 600 } } });
             assert.deepEqual(contentOn(scene, "w1"), [GOOD]);
         },
     },

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { isBeforeMinor } from "../../../provider/model/versions/k0s-version";
-import { assertCluster } from "./checks";
+import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";
 import { jsonPath, k0sInvocationIds } from "./inspect";
 import { type DesiredNodes, describeOnOwnLab, k0sUnderTest } from "./lab";
@@ -55,5 +55,31 @@ describeOnOwnLab("a drop-in that stops containerd's CRI plugin", { controllers: 
         assert.equal(await runOn(w1, `ls -A ${DIRECTORY}`), "");
         await lab().up(withDropIn(), { refresh: true });
         assert.deepEqual((await lab().engine.outputsOf(w1.name))["drift"], []);
+    });
+
+    it("restores the old drop-in in the retry of a run that was killed after the write", async () => {
+        await lab().up(withDropIn(GOOD));
+        const k0s = await k0sInvocationIds([w1]);
+        const isWritten = runOn(w1, `until grep -q mirrors ${DIRECTORY}/*; do sleep 0.1; done`);
+        await Promise.all([lab().failingUp(withDropIn(BAD)), isWritten.then(() => lab().killRun())]);
+        await lab().engine.cancel();
+        await eventually(120, () => runOn(c1, "k0s kubectl get node w1 | grep NotReady"));
+        assert.match(await lab().failingUp(withDropIn(BAD)), RESTORED);
+        assert.equal(await runOn(w1, `cat ${DIRECTORY}/*`), GOOD);
+        await lab().up(withDropIn(GOOD));
+        await assertCluster({ controllers: [c1], workers: [w1] });
+        assert.deepEqual([await k0sInvocationIds([w1]), await runOn(w1, "ls /etc/pulumi-mke")], [k0s, "node.json\n"]);
+    });
+
+    it("names the plugin if a new worker does not come up", async () => {
+        await lab().up({ controllers: [] });
+        const nodes = withDropIn(BAD);
+        const error = await lab().failingUp({
+            ...nodes,
+            workerInputs: { ...nodes.workerInputs, timeouts: { ready: 30 } },
+        });
+        assert.match(error, /containerd's CRI plugin does not load.*correct the drop-ins/);
+        await lab().up(withDropIn(GOOD));
+        await assertCluster({ controllers: [c1], workers: [w1] });
     });
 });

@@ -49,6 +49,8 @@ export class Kubelet {
 
     /** Registers the Node, which becomes Ready after `secondsUntilReady`. */
     start(secondsUntilReady: number): void {
+        if (this.host.containerd?.blocksStart === true)
+            return this.host.units.daemon?.schedule(RETRY_SECONDS, () => this.start(secondsUntilReady));
         this.running = true;
         if (!this.cluster.etcd.isAvailable)
             return this.timers.after(RETRY_SECONDS, () => this.start(secondsUntilReady));

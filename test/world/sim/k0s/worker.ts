@@ -90,6 +90,9 @@ export class WorkerDaemon extends K0sDaemon {
     }
 
     private onConnected(cluster: SimCluster, serverUrl: string): void {
+        // The status socket opens only after containerd has responded.
+        if (this.host.containerd?.blocksStart === true)
+            return this.schedule(1, () => this.onConnected(cluster, serverUrl));
         this.writeFiles(cluster, serverUrl);
         this.startKubelet(cluster);
         this.watchBalancer(endpointOf(serverUrl));

@@ -1,6 +1,7 @@
 /** A simulated machine with files, services, power state, a firewall and injectable faults. */
 import type { Duplex } from "node:stream";
 import { newSshKey } from "../../support/ssh-key";
+import type { Containerd } from "../k0s/containerd";
 import { PORTS } from "./address";
 import { FileSystem } from "./file-system";
 import { installK0sBinary } from "./k0s-binary";
@@ -94,6 +95,7 @@ export class SimHost {
      * DaemonSet or application.
      */
     readonly missingImages = new Set<string>();
+    containerd: Containerd | undefined;
     /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;
     /** The addresses of the pod network's bridge `kube-bridge`, which a reboot deletes. */

@@ -1,4 +1,5 @@
 /** Simulates the provider's scripts that manage extra files, directories, image bundles and systemd units on a host. */
+import { loadCriPlugin } from "../k0s/containerd";
 import { sha256Hex } from "../model/checksum";
 import { parentOf } from "../model/file-system";
 import { pathsIn, removeUploads } from "./files";
@@ -6,8 +7,6 @@ import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 /** The content of a bundle that k0s cannot import. k0s imports every other bundle immediately. */
 export const CORRUPT_BUNDLE = "not an image archive";
-/** With this setting in a drop-in, containerd exits at its start. */
-export const UNUSABLE_SOCKET = '[ttrpc]\naddress = "/proc/containerd.sock"\n';
 const BUNDLE_DIRECTORY = "/var/lib/k0s/images";
 
 export const MANAGED_FILE_SCRIPTS = {
@@ -50,14 +49,9 @@ export const MANAGED_FILE_SCRIPTS = {
         return [...bundles.map(mtimeOf).map(String), ...imageRows];
     },
 
-    /** Of the settings with which the CRI plugin does not load, only `mirrors` beside `config_path` is simulated. */
-    "list-plugins"({ files, units }) {
-        const settings = pathsIn(files, "/etc/k0s/containerd.d")
-            .map((path) => files.text(path))
-            .join("\n");
-        if (units.daemon === undefined || settings.includes(UNUSABLE_SOCKET)) return [];
-        const isInvalid = settings.includes("mirrors") && settings.includes("config_path");
-        return [`io.containerd.grpc.v1    cri    -    ${isInvalid ? "error" : "ok"}    `];
+    "list-plugins"({ files, units, containerd }) {
+        const status = units.daemon === undefined ? "down" : (containerd?.status ?? loadCriPlugin(files));
+        return status === "down" ? [] : [`io.containerd.grpc.v1    cri    -    ${status}    `];
     },
 
     "make-directories"({ files }, args): undefined {
