@@ -5,7 +5,7 @@
  */
 import type { CriStatus } from "../adapters/host/host-assets";
 import { bestEffort } from "../basics/best-effort";
-import { CommandError, ConnectionError, MkeError, reasonOf } from "../basics/errors";
+import { CommandError, ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { isInOutage } from "../decide/settings/write-watch";
 import { settleEffects } from "../effects";
@@ -52,7 +52,8 @@ async function checkAfterFailure(operation: HostOperation, run: () => Promise<vo
         await run();
     } catch (error) {
         // The next run has the saved drop-ins too, and rejected writes must be repaired without delay.
-        const mayCheck = !(error instanceof ConnectionError) && !isInOutage(operation.progress.writeWatch);
+        const hasAccess = !(error instanceof ConnectionError || error instanceof LockError);
+        const mayCheck = hasAccess && !isInOutage(operation.progress.writeWatch);
         if (!mayCheck || !hasSavedDropIns(operation) || !(error instanceof MkeError)) throw error;
         const check = waitForContainerd(operation).then(() => checkOrRollBack(operation, { hasRestarted: true }));
         const failure = await bestEffort(check);

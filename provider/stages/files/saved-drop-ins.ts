@@ -79,7 +79,9 @@ export async function touchDropIn(operation: HostOperation, files: readonly Save
     const deadline = commandDeadline();
     const paths = files.map(({ path }) => path);
     const facts = (await operation.target.assets.statFiles(paths, deadline)).find(({ kind }) => kind === "file");
-    if (facts !== undefined) await writeDropIn(operation, await readDropIn(operation, facts, deadline), deadline);
+    if (facts === undefined) return;
+    await operation.heldLock.assertHeld();
+    await writeDropIn(operation, await readDropIn(operation, facts, deadline), deadline);
 }
 
 type DropInFile = Omit<SavedDropIn, "isManaged" | "markerEntry">;
