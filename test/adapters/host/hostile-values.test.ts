@@ -60,30 +60,36 @@ function valuesOf(name: ScriptName): string[] {
     return [...new Set(head.match(/\b[A-Z][A-Z0-9_]+\b/g) ?? [])].filter((value) => value !== "TAB");
 }
 
-describeWithBothToolsets("script variables @long", () => {
-    it("are never executed by a shell, whatever they contain", () => {
-        // It is a command, and meant to run.
-        const programs = SCRIPT_NAMES.filter((name) => name !== "run-command");
-        const tried = programs.flatMap((name) => {
-            const all = valuesOf(name);
-            const usual = Object.fromEntries(all.map((value) => [value, USUAL[value] ?? "word"]));
-            return all.flatMap((value) =>
-                EVIL.map((evil): [ScriptName, ScriptVariables] => {
-                    // Behind a path, too, where only such a one gets further.
-                    const start = /^\//.test(usual[value] ?? "") ? (usual[value] ?? "") : "";
-                    return [name, { ...usual, [value]: start + evil }];
-                }),
-            );
-        });
-        assert.ok(tried.length > 200);
-        const answers = runStepsInNamespace([
-            PREPARE,
-            ...tried.flatMap((one) => [one, `cat ${OWNED} 2>/dev/null || true; rm -f ${OWNED}`]),
-        ]);
-        tried.forEach(([name, values], index) => {
-            const [answer, owned] = answers.slice(1 + 2 * index);
-            assert.equal(owned?.stdout, "", `${name} ran a value: ${JSON.stringify(values)}`);
-            assert.doesNotMatch(answer?.stderr ?? "", /parameter not set/, `${name} needs more than it says`);
-        });
+/** The script's usual values, with each variable in turn replaced by each hostile text. */
+function hostileValuesOf(name: ScriptName): ScriptVariables[] {
+    const all = valuesOf(name);
+    const usual = Object.fromEntries(all.map((value) => [value, USUAL[value] ?? "word"]));
+    return all.flatMap((value) => {
+        // Behind a path, too, where only such a one gets further.
+        const start = /^\//.test(usual[value] ?? "") ? (usual[value] ?? "") : "";
+        return EVIL.map((evil) => ({ ...usual, [value]: start + evil }));
     });
+}
+
+describeWithBothToolsets("script variables @long", () => {
+    // It is a command, and meant to run.
+    const programs = SCRIPT_NAMES.filter((name) => name !== "run-command" && valuesOf(name).length > 0);
+
+    it("are found in the scripts' headers", () => assert.ok(programs.flatMap(hostileValuesOf).length > 200));
+
+    // One namespace for all scripts would reach its time limit on a busy machine.
+    for (const name of programs)
+        it(`are never executed by ${name}, whatever they contain`, () => {
+            const tried = hostileValuesOf(name);
+            const inspect = `cat ${OWNED} 2>/dev/null || true; rm -f ${OWNED}`;
+            const answers = runStepsInNamespace([
+                PREPARE,
+                ...tried.flatMap((values) => [[name, values] as const, inspect]),
+            ]);
+            tried.forEach((values, index) => {
+                const [answer, owned] = answers.slice(1 + 2 * index);
+                assert.equal(owned?.stdout, "", `${name} ran a value: ${JSON.stringify(values)}`);
+                assert.doesNotMatch(answer?.stderr ?? "", /parameter not set/, `${name} needs more than it says`);
+            });
+        });
 });

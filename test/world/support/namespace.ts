@@ -83,7 +83,7 @@ printf '${STDERR_SEPARATOR}'; cat /run/stderr; printf '${STEP_SEPARATOR}'`;
         timeout: TIMEOUT_MS,
         maxBuffer: 64 * 1024 * 1024,
     });
-    assert.equal(run.status, 0, run.stderr);
+    assert.equal(run.status, 0, run.error?.message ?? run.stderr);
     return run.stdout.split(STEP_SEPARATOR).slice(0, steps.length).map(parseStepOutput);
 }
 
