@@ -18,6 +18,7 @@ const CONFIG = [
     "backupPassphrase",
     "clusterId",
     "controller",
+    "key1",
     "keyName",
     "securityGroup",
     "subnet",
