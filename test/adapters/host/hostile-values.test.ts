@@ -79,7 +79,7 @@ describeWithBothToolsets("script variables @long", () => {
 
     // One namespace for all scripts would reach its time limit on a busy machine.
     for (const name of programs)
-        it(`are never executed by ${name}, whatever they contain`, () => {
+        it(`are never executed by a shell in ${name}, whatever they contain`, () => {
             const tried = hostileValuesOf(name);
             const inspect = `cat ${OWNED} 2>/dev/null || true; rm -f ${OWNED}`;
             const answers = runStepsInNamespace([
