@@ -12,6 +12,7 @@ import { loggedStage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { k0sPathIfContainerdRuns } from "../upgrade/image-bundles";
 import { isManagedFile } from "./copy-files";
+import { writeSavedFile } from "./saved-file";
 
 export function hasSavedDropIns(host: HostContext): boolean {
     return currentMarker(host).hasSavedDropIns === true;
@@ -66,7 +67,7 @@ export const restoreDropIns = loggedStage(
         await operation.heldLock.assertHeld();
         // As for any managed file, the marker lists it before it is written, and until it has been deleted.
         await recordManagedFiles(operation, entries, { files: pathsOf(true) }, deadline);
-        for (const file of files) await writeDropIn(operation, file, deadline);
+        for (const file of files) await writeSavedFile(operation, file, deadline);
         const unrecorded = files.filter(({ markerEntry }) => markerEntry === undefined).map(({ path }) => path);
         const oldEntries = Object.fromEntries(Object.entries(entries).filter(([path]) => !unrecorded.includes(path)));
         await recordManagedFiles(operation, oldEntries, { deletedPaths: pathsOf(false) }, deadline);
@@ -81,7 +82,7 @@ export async function touchDropIn(operation: HostOperation, files: readonly Save
     const facts = (await operation.target.assets.statFiles(paths, deadline)).find(({ kind }) => kind === "file");
     if (facts === undefined) return;
     await operation.heldLock.assertHeld();
-    await writeDropIn(operation, await readDropIn(operation, facts, deadline), deadline);
+    await writeSavedFile(operation, await readDropIn(operation, facts, deadline), deadline);
 }
 
 type DropInFile = Omit<SavedDropIn, "isManaged" | "markerEntry">;
@@ -89,10 +90,4 @@ type DropInFile = Omit<SavedDropIn, "isManaged" | "markerEntry">;
 async function readDropIn({ target }: HostContext, facts: FileFacts, deadline: Deadline): Promise<DropInFile> {
     const { path, mode, user, group } = facts;
     return { path, mode, user, group, base64: (await target.readFile(path, deadline))?.toString("base64") };
-}
-
-async function writeDropIn({ target }: HostContext, file: DropInFile, deadline: Deadline): Promise<void> {
-    if (file.base64 === undefined) return target.removeFiles([file.path], deadline);
-    await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
-    await target.assets.setOwnerAndMode([file], deadline);
 }

@@ -29,6 +29,7 @@ import {
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { findLoadedKeyFile, findNewKeyUse, findReadableSecrets } from "../encryption/key-rollback";
 import { sha256OfInput } from "../files/managed-files";
+import { writeSavedFile } from "../files/saved-file";
 import { findExistingFailure } from "../health/writes";
 import { isHealthWaived } from "../node/node-host";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
@@ -181,7 +182,7 @@ export async function readRestorePoint(host: HostContext): Promise<RestorePoint 
 
 /** Restores the `files` and the marker's entries. From now on, the watch on writes disarms the change's alarm. */
 export async function restoreSavedFiles(host: InstallContext, deadline: Deadline): Promise<void> {
-    const { target, progress } = host;
+    const { progress } = host;
     if (progress.writeWatch === undefined) return;
     const { point } = progress.writeWatch;
     const { applied, flags, environment } = point.marker;
@@ -192,10 +193,7 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
     const files = await selectRestorableFiles(host, point);
     const entries = Object.fromEntries(files.map(({ path, markerEntry }) => [path, markerEntry]));
     await recordManagedFiles(host, { ...recordedFiles(host), ...entries }, { files: Object.keys(entries) }, deadline);
-    for (const file of files) {
-        await target.writeFile(file.path, Buffer.from(file.base64, "base64"), file.mode, deadline);
-        await target.assets.setOwnerAndMode([file], deadline);
-    }
+    for (const file of files) await writeSavedFile(host, file, deadline);
     progress.writeWatch = newWatch(point, { isRestored: true });
 }
 
