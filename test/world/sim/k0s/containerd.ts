@@ -32,7 +32,7 @@ export function loadCriPlugin(files: FileSystem): CriStatus {
     return isInvalid || (spec !== undefined && !files.exists(spec)) ? "error" : "ok";
 }
 
-function listDropIns(files: FileSystem): string[] {
+export function listDropIns(files: FileSystem): string[] {
     return files.list(DROP_INS).map((name) => `${DROP_INS}/${name}`);
 }
 

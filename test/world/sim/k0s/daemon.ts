@@ -5,14 +5,13 @@ import type { Range } from "../model/random";
 import type { Unit } from "../model/units";
 import type { SimWorld } from "../model/world";
 import type { SimCluster } from "./cluster";
+import { listDropIns } from "./containerd";
 import type { Kubelet } from "./kubelet";
 import { type NodeConfig, nodeConfigOf, RUNTIME_CONFIG_PATH, runtimeConfig } from "./node-config";
 import { unknownEtcdFlag } from "./releases";
 
 /** On SIGTERM, k0s releases its Leases and deletes its runtime configuration. */
 export type StopSignal = "SIGTERM" | "SIGKILL";
-
-const CONTAINERD_DROP_INS = "/etc/k0s/containerd.d";
 
 /** Serves a port on which clients only test whether they can connect. */
 export const discardInput: ConnectionHandler = (stream) => stream.on("error", () => undefined).resume();
@@ -105,7 +104,7 @@ export abstract class K0sDaemon {
         const isBefore135 = /^v1\.3[0-4]\./.test(version);
         if (options.cgroup === 1 && !isBefore135) return "Rejected: cgroup v1 is not supported";
         if (isBefore135 || version.startsWith("v1.35.")) return undefined;
-        const dropIns = files.list(CONTAINERD_DROP_INS).map((name) => files.text(`${CONTAINERD_DROP_INS}/${name}`));
+        const dropIns = listDropIns(files).map((path) => files.text(path));
         const hasVersion2 = dropIns.some((text) => /^version = 2\b/m.test(text ?? ""));
         return hasVersion2 ? "unsupported configuration version: expected 3, got 2" : undefined;
     }
