@@ -130,6 +130,8 @@ export interface RemovePlan extends PlanBase {
     readonly touchesHost: boolean;
     /** Why the host must not be reset. The removal runs its other steps, then fails with this refusal. */
     readonly resetRefusal?: Refusal;
+    /** Describes an outage from which the node may still recover. */
+    readonly briefOutage?: string | undefined;
 }
 
 /** A resource that this process created has claimed the node, so the delete does nothing. */

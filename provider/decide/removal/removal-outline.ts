@@ -6,6 +6,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { hasHeartbeat } from "../dead-nodes/liveness";
+import { awaitBriefOutage } from "../health/brief-outage";
 import { membershipProtocolOf } from "../etcd/membership-protocol";
 import type { VerdictReport } from "../etcd/etcd-verdict";
 import { findTargetControlNode, findTargetNode } from "./removal-target";
@@ -46,6 +47,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
     const steps = withStaleNodeDeleted(situation, outline, node);
     const isNodeRetained = node !== undefined && !steps.deleteNode;
     const nodeReusingAddress = findNodeReusingAddress(situation);
+    const member = verdict?.member;
 
     const notes = [...outline.notes];
     if (touchesHost && steps.hostCleanup === "none") notes.push("k0s is not installed: the host is left unchanged");
@@ -62,7 +64,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
         kind: "remove",
         steps,
         leaveMethod: leaveMethodOf(situation, outline),
-        member: verdict?.member,
+        member,
         etcdMember: verdict?.object,
         node: steps.deleteNode ? node : undefined,
         controlNode: situation.role === "worker" ? undefined : findTargetControlNode(situation),
@@ -77,6 +79,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
             resetRefusal !== undefined ||
             isNodeRetained ||
             (!hasInterruptedLeave(situation) && mayBeTransient(outline)),
+        ...awaitBriefOutage({ host: touchesHost ? situation.host : undefined, node, member }, situation.cluster),
         ...omitUndefined({ resumedOperation, resetRefusal }),
     };
 }

@@ -123,6 +123,8 @@ export interface Plan {
      */
     readonly shouldRecheck: boolean;
     readonly recheckSeconds?: number | undefined;
+    /** Describes the outage, if the recheck waits for the node itself to recover. */
+    readonly briefOutage?: string | undefined;
     /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
     readonly blockingDeadNodes?: readonly DepartingNode[];
 }

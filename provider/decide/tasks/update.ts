@@ -27,6 +27,8 @@ import { causesDisruption, withoutRepairs, type PendingWork } from "../rollout/c
 import type { RolloutSituation } from "../rollout/rollout-blockers";
 import { departingControllers, exemptDeparting } from "../removal/departing-nodes";
 import { isOtherMachine } from "../identity/identity";
+import { findNodeOfHost } from "../identity/scenario";
+import { awaitBriefOutage } from "../health/brief-outage";
 import { mayReclaim } from "../identity/moved-node";
 import { decideAdd, refuseUnreachableHost } from "./add";
 import { computeChanges, type InputChanges, listKeptDropIns } from "./changes";
@@ -248,8 +250,11 @@ function planUpdateInPlace(
     // A recheck gives a starting k0s time to come up. A rollback skips that wait, because a crash-looping k0s also
     // appears to be starting.
     const recheck = rollback ? { shouldRecheck: false } : recheckOf(repair);
+    // What must work after the turn is measured before it, and only on a Ready Node.
+    const node = turnPlan.isVoluntary ? findNodeOfHost(host, facts.cluster, facts.nodeName) : undefined;
+    const outage = awaitBriefOutage({ host, node }, facts.cluster);
     const warnings = turnPlan.warnings.concat(wayBack?.kind === "refuse" ? `no rollback: ${wayBack.what}` : []);
-    return { kind: "update-in-place", ...update, ...turnPlan, warnings, drift: repair.drift, ...recheck };
+    return { kind: "update-in-place", ...update, ...turnPlan, warnings, drift: repair.drift, ...recheck, ...outage };
 }
 
 /**

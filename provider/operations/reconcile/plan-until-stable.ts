@@ -25,7 +25,7 @@ const POLL_INTERVAL_MS = 1000;
 const RECENT_WAIT_MS = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
-export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
+export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds" | "briefOutage"> {
     readonly reported?: readonly Drift[];
     readonly drift?: readonly Drift[];
     /** The reason for a refusal. */
@@ -78,8 +78,10 @@ export async function planUntilStable<P extends TransientStateReport>(
     }
 }
 
-function describeTransientState({ drift = [], reported = [], what, scenario, verdict }: TransientStateReport): string {
+function describeTransientState(report: TransientStateReport): string {
+    const { drift = [], reported = [], what, briefOutage, scenario, verdict } = report;
     if (what !== undefined) return what;
+    if (briefOutage !== undefined) return briefOutage;
     if (drift.length > 0) return summarizeDrift(drift);
     if (reported.length > 0) return summarizeDrift(reported);
     if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;

@@ -2,6 +2,7 @@
 import { losses } from "../../decide/workloads/losses";
 import type { DrainMemory } from "../../model/drains/drain-memory";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { readSteadyNodes } from "../volumes/hosts";
 import { readVolumes } from "./check-losses";
 import { erasurePolicyOf } from "./overrides";
 import { findLackOfNode } from "./plan-deletions";
@@ -16,8 +17,11 @@ export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) =
     const passedNames = passedNamesByRun.get(drainMemory) ?? new Set();
     passedNamesByRun.set(drainMemory, passedNames);
     for (const { nodeName, host, drain } of handover.partialDestroy.otherWorkers) {
-        const node = findNodeByName(clusterFacts.nodes, nodeName);
-        if (node?.ready !== true || passedNames.has(nodeName)) continue;
+        if (passedNames.has(nodeName)) continue;
+        const listed = findNodeByName(clusterFacts.nodes, nodeName);
+        const node =
+            listed?.ready === false ? findNodeByName(await readSteadyNodes(operation, nodeName), nodeName) : listed;
+        if (node?.ready !== true) continue;
         const other: Subject = {
             ...operation,
             nodeName,

@@ -1,0 +1,151 @@
+/** A node that is down for a few seconds is not broken, so it keeps the protection of a healthy one. */
+import assert from "node:assert/strict";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import type { Scene } from "../../world/engine/scene";
+import { RESOURCES } from "../../world/sim";
+
+const all = { defaults: "v1", drain: { timeout: 60 } } as const;
+const WORKERS = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, plane: { onDestroy: "reset" }, all } as const;
+const CONTROLLERS = { cp: "c1 c2 c3 c4", role: "controller+worker", all } as const;
+const SHRUNK = { pools: { pool: "- w2" } };
+
+function addDatabase(scene: Scene, name: string) {
+    return scene.apps.add({ name: "db", kind: "StatefulSet", on: [name], volume: "local" });
+}
+
+/** As while a CNI plugin restarts: k0s and the kubelet keep running. */
+function makeNotReady({ sim }: Scene, name: string, seconds: number): void {
+    const setReady = (status: string): void => {
+        const conditions = [{ type: "Ready", status, lastTransitionTime: sim.cluster.now() }];
+        sim.world.runAtomically(() =>
+            sim.cluster.store.update(RESOURCES.nodes, name, (node) => (node.status = { ...node.status, conditions })),
+        );
+    };
+    setReady("False");
+    sim.world.clock.after(seconds, () => setReady("True"));
+}
+
+function keepsVolume(title: string, remove: (scene: Scene) => Promise<string>): SceneCase {
+    return {
+        title: `keeps its local volume in ${title}`,
+        start: WORKERS,
+        async play(scene) {
+            addDatabase(scene, "w1");
+            makeNotReady(scene, "w1", 50);
+            assert.match(await remove(scene), /data-db-0.* exists only on Node w1/);
+            assert.match(scene.log.join("\n"), /retrying for up to 60 s: Node w1 has only just become NotReady/);
+            assert.deepEqual([scene.erased, scene.usable.includes("w1")], [[], true]);
+        },
+    };
+}
+
+describeScenes("a node that is briefly down", __filename, [
+    keepsVolume("a shrink", (scene) => scene.tryUp(SHRUNK)),
+    keepsVolume("a replacement", (scene) => scene.tryUp({ pools: { pool: "w3 w2" } })),
+    keepsVolume("destroy --target", (scene) => scene.destroy({ targets: ["pool-n1"] })),
+    {
+        title: "keeps its local volume if it turns NotReady between the two plans",
+        start: WORKERS,
+        async play(scene) {
+            addDatabase(scene, "w1");
+            scene.once(
+                ({ values }) => values?.["body"]?.includes("holderIdentity") === true,
+                () => makeNotReady(scene, "w1", 8),
+            );
+            assert.match(await scene.tryUp(SHRUNK), /exists only on Node w1/);
+            assert.match(scene.log.join("\n"), /Node w1 has only just become NotReady/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "keeps its local volume if its SSH server is down too",
+        start: { ...WORKERS, all: { ...all, onUnreachable: "remove-from-cluster", timeouts: { connect: 5 } } },
+        async play(scene) {
+            addDatabase(scene, "w1");
+            scene.sim.getHost("w1").addFirewallRule({ port: 22 });
+            makeNotReady(scene, "w1", 55);
+            assert.match(await scene.tryUp(SHRUNK), /exists only on Node w1/);
+            scene.sim.getHost("w1").clearFirewall();
+            assert.deepEqual(scene.usable, ["w1", "w2"]);
+        },
+    },
+    {
+        title: "stops a destroy of all workers before another is erased",
+        start: WORKERS,
+        async play(scene) {
+            addDatabase(scene, "w1");
+            makeNotReady(scene, "w1", 8);
+            const errors = await scene.destroy({ targets: ["pool-n1", "pool-n2"], parallel: 1 });
+            assert.match(errors, /exists only on Node w1/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "is drained like a healthy node",
+        start: WORKERS,
+        async play(scene) {
+            const web = scene.apps.add({ name: "web", on: ["w1"], readiness: "probe" });
+            makeNotReady(scene, "w1", 20);
+            await scene.up(SHRUNK);
+            assert.deepEqual([scene.erased, web.nodes, web.serving], [["w1"], ["w2"], 1]);
+        },
+    },
+    {
+        title: "leaves as a broken node after a minute",
+        start: WORKERS,
+        async play(scene) {
+            addDatabase(scene, "w1");
+            makeNotReady(scene, "w1", 3600);
+            await scene.up(SHRUNK);
+            assert.equal(scene.log.filter((line) => line.includes("has only just become NotReady")).length, 1);
+            assert.match(scene.warnings, /strands data.*data-db-0/);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "is not awaited if k0s has been stopped",
+        start: WORKERS,
+        async play(scene) {
+            scene.sim.getHost("w1").stopService();
+            await scene.wait(60);
+            await scene.up(SHRUNK);
+            assert.doesNotMatch(scene.log.join("\n"), /possibly transient/);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "is named in the preview, which does not wait",
+        start: WORKERS,
+        async play(scene) {
+            makeNotReady(scene, "w1", 50);
+            await scene.preview(SHRUNK, { env: { PULUMI_MKE_PREVIEW: "live" } });
+            assert.match(scene.log.join("\n"), /Node w1 has only just become NotReady.*`up` waits/);
+        },
+    },
+    {
+        title: "keeps its local volume while its API server refuses connections",
+        start: CONTROLLERS,
+        async play(scene) {
+            addDatabase(scene, "c4");
+            const host = scene.sim.getHost("c4");
+            host.rejectedPorts = [6443];
+            scene.sim.world.clock.after(20, () => (host.rejectedPorts = []));
+            assert.match(await scene.tryUp({ cp: "c1 c2 c3" }), /exists only on Node c4/);
+            assert.match(scene.log.join("\n"), /controller c4 is unhealthy, although its k0s runs/);
+            assert.deepEqual([scene.erased, scene.sim.memberNames().length], [[], 4]);
+        },
+    },
+    {
+        title: "is checked after a reboot like a healthy node",
+        start: WORKERS,
+        async play(scene) {
+            makeNotReady(scene, "w1", 30);
+            scene.once(
+                ({ detail, host }) => detail === "power off" && host === "w1",
+                () => (scene.sim.getHost("w1").dropsPodTraffic = "inbound"),
+            );
+            const maintenance = { id: "patch", commands: ["echo patch"], reboot: "always" } as const;
+            assert.match(await scene.tryUp({ per: { w1: { maintenance } } }), /pod/);
+        },
+    },
+]);
