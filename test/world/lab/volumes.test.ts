@@ -1,7 +1,8 @@
 /** Tests that resetting a worker keeps the data on its mounted volumes. */
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { it } from "mocha";
-import { eventually } from "./checks";
+import { eventually, waitForOutput } from "./checks";
 import { describeOnOwnLab } from "./lab";
 import { c1, readLabFile, runOn, w1 } from "./machines";
 import { apply, readyPodsOf } from "./pods";
@@ -11,6 +12,8 @@ const LINK_DATA_DIRECTORY = `set -e
 mkdir -p /data; mount --bind /var/lib/k0s /data; umount /var/lib/k0s; rmdir /var/lib/k0s
 mkdir /data/k0s; mv /data/images /data/k0s/; ln -s /data/k0s /var/lib/k0s
 for name in db collector; do mkdir -p /srv/volumes/$name; echo $name >/srv/volumes/$name/file; done`;
+
+const CNI_CONFIG = "/etc/cni/net.d/10-lab.conflist";
 
 /** The disruption budget in volumes.yaml blocks the drain, so the reset happens while the volumes are mounted. */
 const WITH_WORKER = {
@@ -34,6 +37,21 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
         assert.equal(await countMatches("/srv/volumes/.* /data/k0s/kubelet/pods/", "/proc/self/mountinfo"), 2);
         // Each pod has two such processes, because the lab's pause image has the same binary.
         assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 4);
+    });
+
+    it("protects its local volume while a restart of the CNI plugin makes it NotReady", async () => {
+        await lab().up({ ...WITH_WORKER, workerInputs: { drain: { timeout: 5, protection: "strict" } } });
+        await runOn(w1, `mv ${CNI_CONFIG} /root/cni`);
+        await waitForOutput(60, c1, "k0s kubectl get node w1 --no-headers", /NotReady/);
+        // containerd notices a write, but not a file that is moved in.
+        const recovery = sleep(20_000).then(() => runOn(w1, `cp /root/cni ${CNI_CONFIG}`));
+        const error = await lab()
+            .failingUp({ controllers: [] })
+            .finally(() => recovery);
+        assert.match(error, /exists only on Node w1/);
+        assert.match(lab().output, /Node w1 has only just become NotReady/);
+        assert.equal((await readyPodsOf(c1, "storage")).length, 2);
+        await lab().up(WITH_WORKER);
     });
 
     it("keeps the volumes' data on removal, and leaves no credentials, mounts or containers", async () => {
