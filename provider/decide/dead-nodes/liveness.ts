@@ -2,7 +2,7 @@ import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { DEAD_AFTER_MS } from "../../model/membership/heartbeats";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
-const HEARTBEAT_MAX_AGE_MS = 20_000;
+export const HEARTBEAT_MAX_AGE_MS = 20_000;
 
 /** Seconds to keep rechecking an unreachable node that seems alive, before its removal is refused (safety.md 4). */
 export const LIVENESS_RECHECK_SECONDS = 60;

@@ -252,7 +252,7 @@ function planUpdateInPlace(
     const recheck = rollback ? { shouldRecheck: false } : recheckOf(repair);
     // What must work after the turn is measured before it, and only on a Ready Node.
     const node = turnPlan.isVoluntary ? findNodeOfHost(host, facts.cluster, facts.nodeName) : undefined;
-    const outage = awaitBriefOutage({ host, node }, facts.cluster);
+    const outage = node && awaitBriefOutage({ host, node, member: undefined }, facts.cluster);
     const warnings = turnPlan.warnings.concat(wayBack?.kind === "refuse" ? `no rollback: ${wayBack.what}` : []);
     return { kind: "update-in-place", ...update, ...turnPlan, warnings, drift: repair.drift, ...recheck, ...outage };
 }

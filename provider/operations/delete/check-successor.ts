@@ -20,7 +20,7 @@ import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { withoutNodes } from "../../decide/dead-nodes/predecessors";
 import { isRefusal, type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { clusterAfterRemoval, successorOnResetHost } from "../../decide/join/reuse-host";
-import { isServing } from "../../decide/dead-nodes/dead-nodes";
+import { mayBeServing } from "../../decide/health/brief-outage";
 import { isMachineOfNode, isOtherMachine } from "../../decide/identity/identity";
 import { type AddPlanWithHost, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import type { Facts } from "../../decide/tasks/facts";
@@ -64,7 +64,7 @@ import { readDrainRecords } from "../../stages/workloads/drain-records";
  */
 export async function mayBeInService(node: ManagedNode): Promise<boolean> {
     const cluster = await bestEffort(withSession(node, readClusterFacts));
-    return cluster === undefined || isServing(node.state, cluster);
+    return cluster === undefined || mayBeServing(node.state, cluster);
 }
 
 /**

@@ -74,7 +74,6 @@ function checkAndPlanTurn(run: Run, oldState: NodeOutputs): Promise<ReplacementT
     const successor = withSurgeLimit(run.program, expandControllers(successorInputs as unknown as StoredInputs));
     return run.replacementTurns.checkOnce(successor, async () => {
         const node = newNode(run, run.removalInputs(oldState), oldState);
-        // A node is in service if its Node is Ready and its etcd member, if any, is healthy.
         const isInService = await mayBeInService(node);
         await checkSuccessor(run, oldState, successor, isInService);
         // True if an interrupted run has already evicted the node's pods.

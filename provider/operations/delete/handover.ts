@@ -10,7 +10,6 @@ import { expandControllers } from "../../inputs/controllers";
 import type { StoredInputs } from "../../model/inputs";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/drains/handover";
-import type { HostFacts } from "../../model/host";
 import { asKnownString, type RawObject } from "../../model/raw-object";
 import { explicitDrain } from "../../run/current-settings";
 import { waitForOtherOperations } from "../../run/in-flight";
@@ -20,8 +19,7 @@ import { readDrainRecords } from "../../stages/workloads/drain-records";
 import type { NodeOutputs } from "../../state/outputs";
 import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
-import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { k0sUnitOf } from "../../decide/identity/scenario";
+import { wasK0sStopped } from "../../decide/health/brief-outage";
 import { mayMoveVolumes, findVolumeSources } from "../../stages/workloads/may-move";
 import { Deadline, waitFor } from "../../basics/deadline";
 import { readPartialDestroy } from "./partial-destroy";
@@ -71,13 +69,6 @@ export function isStillInService({ cluster, host, inputs, nodeName, state }: Fac
  */
 function isActiveMember({ member, steps, etcdMember }: RemovePlan): boolean {
     return member !== undefined && steps.leave === "leave" && etcdMember?.leave !== true;
-}
-
-/** True if an interrupted removal appears to have stopped k0s. The marker is pulumi-mke's state file on the host. */
-function wasK0sStopped(host: HostFacts | undefined): boolean {
-    if (host === undefined || host.status.state === "responding") return false;
-    const hasUnfinishedOperation = ownershipMarkerOf(host)?.operation !== undefined;
-    return hasUnfinishedOperation || k0sUnitOf(host) === undefined;
 }
 
 /**

@@ -13,7 +13,7 @@ import {
 } from "../../decide/inventory/abandoned-joins";
 import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { isServing } from "../../decide/dead-nodes/dead-nodes";
+import { mayBeServing } from "../../decide/health/brief-outage";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
@@ -46,7 +46,7 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
     if (abandoned.length + undecided.length === 0) return undefined;
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
     // The delete of a broken node goes ahead, because that node can be what blocks the removal.
-    const erasesHealthyNode = action === "remove" && isServing(state, await readCachedCluster(cluster, deadline));
+    const erasesHealthyNode = action === "remove" && mayBeServing(state, await readCachedCluster(cluster, deadline));
     const changesVoters = inputs.role !== "worker" && (action === "add" || erasesHealthyNode);
     node.hasSettledJoins = true;
     const settle = async (): Promise<undefined> => {

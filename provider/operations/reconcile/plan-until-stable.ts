@@ -3,6 +3,7 @@
  * has no EtcdMember object for a few seconds. An operation that finds such a state waits for it to pass before acting.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { throwIfCancelled } from "../../basics/cancel-scope";
 import type { Log } from "../../basics/log";
 import type { VerdictReport } from "../../decide/etcd/etcd-verdict";
 import { MATRIX } from "../../decide/tables/matrix";
@@ -62,19 +63,26 @@ export async function planUntilStable<P extends TransientStateReport>(
     earlierState?: PersistentState,
 ): Promise<StablePlan<P>> {
     const startedAt = performance.now();
+    const outagesSeenAt = new Map<string, number>();
     for (let isFirst = true; ; isFirst = false) {
         const facts = await gather();
         const plan = decide(facts);
         if (!plan.shouldRecheck) return { facts, plan };
-        const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, timeouts.ready);
         const description = describeTransientState(plan);
         const observedAt = performance.now();
+        // A node loses its protection when the wait for its outage ends, so each outage gets its full time.
+        const isOutage = plan.briefOutage !== undefined;
+        const isNewOutage = isOutage && !outagesSeenAt.has(description);
+        if (isNewOutage) outagesSeenAt.set(description, observedAt);
+        const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, isOutage ? Infinity : timeouts.ready);
+        const waitedMs = observedAt - (outagesSeenAt.get(description) ?? startedAt);
         const hasAlreadyWaited =
             earlierState?.description === description && startedAt - earlierState.observedAt < RECENT_WAIT_MS;
-        if (hasAlreadyWaited || observedAt - startedAt >= seconds * 1000)
+        if (hasAlreadyWaited || waitedMs >= seconds * 1000)
             return { facts, plan, persistentState: { description, observedAt } };
-        if (isFirst) log.line(`possibly transient, retrying for up to ${seconds} s: ${description}`);
+        if (isFirst || isNewOutage) log.line(`possibly transient, retrying for up to ${seconds} s: ${description}`);
         await sleep(POLL_INTERVAL_MS);
+        throwIfCancelled("planning the operation");
     }
 }
 

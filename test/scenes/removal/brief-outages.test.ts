@@ -25,6 +25,21 @@ function makeNotReady({ sim }: Scene, name: string, seconds: number): void {
     sim.world.clock.after(seconds, () => setReady("True"));
 }
 
+function restartK0s({ sim }: Scene, name: string): void {
+    sim.getHost(name).stopService();
+    sim.world.clock.after(5, () => sim.getHost(name).startService());
+}
+
+const CONTROLLER_OUTAGES: Record<string, (scene: Scene) => void> = {
+    "while k0s restarts": (scene) => restartK0s(scene, "c4"),
+    "for longer than `timeouts.ready`": (scene) => makeNotReady(scene, "c4", 20),
+    "if etcd stalls after its Node has recovered": (scene) => {
+        makeNotReady(scene, "c4", 35);
+        scene.sim.world.clock.after(34, () => scene.sim.getHost("c4").hangEtcd());
+        scene.sim.world.clock.after(54, () => scene.sim.getHost("c4").hangEtcd(false));
+    },
+};
+
 function keepsVolume(title: string, remove: (scene: Scene) => Promise<string>): SceneCase {
     return {
         title: `keeps its local volume in ${title}`,
@@ -131,8 +146,53 @@ describeScenes("a node that is briefly down", __filename, [
             host.rejectedPorts = [6443];
             scene.sim.world.clock.after(20, () => (host.rejectedPorts = []));
             assert.match(await scene.tryUp({ cp: "c1 c2 c3" }), /exists only on Node c4/);
-            assert.match(scene.log.join("\n"), /controller c4 is unhealthy, although its k0s runs/);
+            assert.match(scene.log.join("\n"), /controller c4 is unhealthy, but may recover/);
             assert.deepEqual([scene.erased, scene.sim.memberNames().length], [[], 4]);
+        },
+    },
+    ...Object.entries(CONTROLLER_OUTAGES).map(([title, disturb]): SceneCase => ({
+        title: `keeps its local volume as a plain controller, ${title}`,
+        start: { ...CONTROLLERS, plain: true, all: { ...all, timeouts: { ready: 5 } } },
+        async play(scene) {
+            addDatabase(scene, "c4");
+            disturb(scene);
+            assert.match(await scene.tryUp({ cp: "c1 c2 c3" }), /exists only on Node c4/);
+            assert.deepEqual(scene.erased, []);
+        },
+    })),
+    {
+        title: "keeps its local volume if k0s is restarted during the wait",
+        start: WORKERS,
+        async play(scene) {
+            addDatabase(scene, "w1");
+            makeNotReady(scene, "w1", 20);
+            scene.sim.world.clock.after(10, () => restartK0s(scene, "w1"));
+            assert.match(await scene.tryUp(SHRUNK), /exists only on Node w1/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "keeps its place in the queue of delete-first replacements",
+        start: { ...WORKERS, args: { pool: { maxUnavailable: 1 } } },
+        async play(scene) {
+            const names = ["w1", "w2"];
+            for (const name of names) makeNotReady(scene, name, 20);
+            let fewest = names.length;
+            const isInService = (name: string) =>
+                scene.node(name)?.spec?.["unschedulable"] !== true && scene.node(name);
+            scene.on(() => void (fewest = Math.min(fewest, names.filter(isInService).length)));
+            await scene.up({ args: { pool: { maxUnavailable: 1, triggers: [1] } } });
+            assert.deepEqual([fewest, scene.erased.length], [1, 2]);
+        },
+    },
+    {
+        title: "is no longer awaited after Ctrl-C",
+        start: WORKERS,
+        async play(scene) {
+            makeNotReady(scene, "w1", 55);
+            scene.sim.world.clock.after(10, scene.cancel);
+            assert.match(await scene.tryUp(SHRUNK), /cancelled/);
+            assert.deepEqual([scene.erased, scene.usable], [[], ["w2"]]);
         },
     },
     {
