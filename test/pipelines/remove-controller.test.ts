@@ -214,7 +214,7 @@ describe("removing a controller", () => {
 
     const NAMES = ["c1", "c2", "c3", "c4", "c5"];
     const DEAD = ["c3", "c4"];
-    /** Their kubelets are gone for longer than a Node may flapNewNodes; c4 has a Node as long as nobody removes it. */
+    /** Their kubelets are gone for longer than a Node may flap; c4 has a Node as long as nobody removes it. */
     const twoDead = (members = NAMES): OperationFixtureOptions => ({
         cluster: cluster(
             {

@@ -7,6 +7,9 @@ import type { Simulation } from "../../world/sim";
 import { describeEngine } from "../e2e/scene";
 import { THE_END } from "../e2e/ends";
 
+/** The database's pod could not start during a flap. removal/brief-outages.test.ts has the flaps during a removal. */
+const STEADY = { flapNewNodes: false };
+
 class Database extends dynamic.Resource {}
 
 function program(sim: Simulation, workers: readonly string[], rules: DrainRule[] = [], hasDatabase = false): PulumiFn {
@@ -32,7 +35,7 @@ describeEngine(
     "a worker with a local volume, under the Pulumi CLI",
     (start) => {
         it("is protected from targeted runs, and does not hold up a destroy with --parallel 1", async () => {
-            const { sim, engine } = await start(["w1", "w2"]);
+            const { sim, engine } = await start(["w1", "w2"], STEADY);
             await engine.up(program(sim, ["w1", "w2"]));
             const db = sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
             const target = [await engine.urnOf("pool-w1")];
@@ -58,7 +61,7 @@ describeEngine(
 
 describeEngine("a database that depends on the control plane, under the Pulumi CLI", (start) => {
     it("keeps its worker in a destroy that excludes it", async () => {
-        const { sim, engine } = await start(["w1"]);
+        const { sim, engine } = await start(["w1"], STEADY);
         await engine.up(program(sim, ["w1"], [], true));
         const db = sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
         await assert.rejects(engine.destroy({ excludeProtected: true }), /only on Node w1[^]*db has `protect`/);
@@ -72,7 +75,7 @@ describeEngine("a database that depends on the control plane, under the Pulumi C
 
 describeEngine("a NotReady worker with a local volume", (start) => {
     it("gets the rule that would save its volume from the preview", async () => {
-        const { sim, engine } = await start(["w1", "w2"]);
+        const { sim, engine } = await start(["w1", "w2"], STEADY);
         await engine.up(program(sim, ["w1", "w2"]));
         sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
         sim.getHost("w1").stopService();

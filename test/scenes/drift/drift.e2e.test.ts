@@ -214,7 +214,7 @@ function labelByHand({ sim }: EndToEndScene, name: string): void {
     );
 }
 
-/** Long enough ago to be more than the flapNewNodes of a fresh Node. */
+/** Long enough ago to be more than the flap of a fresh Node. */
 async function removeFromOutside({ sim }: EndToEndScene): Promise<void> {
     sim.removeEtcdMember(sim.members().find(({ name }) => name === "c3")?.id ?? 0n);
     // The EtcdMember says so.

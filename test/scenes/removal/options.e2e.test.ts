@@ -61,7 +61,7 @@ describeEngine("a worker whose removal is skipped", (start) => {
                 cloud.ended.map(({ name }) => name),
                 ["w2"],
             );
-            // Its Node does not flapNewNodes any more.
+            // Its Node does not flap any more.
             await sim.runFor(150);
             assert.deepEqual(await engine.refresh(), { same: 2 });
 
