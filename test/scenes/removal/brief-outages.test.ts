@@ -1,6 +1,7 @@
 /** A node that is down for a few seconds is not broken, so it keeps the protection of a healthy one. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import { isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
 
@@ -183,6 +184,21 @@ describeScenes("a node that is briefly down", __filename, [
             scene.on(() => void (fewest = Math.min(fewest, names.filter(isInService).length)));
             await scene.up({ args: { pool: { maxUnavailable: 1, triggers: [1] } } });
             assert.deepEqual([fewest, scene.erased.length], [1, 2]);
+        },
+    },
+    {
+        title: "stays beside the abandoned join of a controller, which --exclude keeps",
+        start: { ...CONTROLLERS, plain: true },
+        async play(scene) {
+            scene.once(isScript("token-invalidate"), scene.kill);
+            await scene.tryUp({ cp: "c1 c2 c3 c4 c5" });
+            await scene.wait();
+            // The delete of c4 follows the updates.
+            const onOutput = (text: string): void => {
+                if (text.startsWith("c3: updated")) makeNotReady(scene, "c4", 20);
+            };
+            assert.match(await scene.tryUp({ cp: "c1 c2 c3" }, { excludes: ["c2"], onOutput }), /c4: .*c5/);
+            assert.deepEqual(scene.erased, []);
         },
     },
     {
