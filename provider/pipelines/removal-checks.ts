@@ -26,7 +26,7 @@ import {
 import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
-import { checkSuccessorSettings, warnOfLostLabels } from "../stages/undeclared/check-successors";
+import { checkSuccessorDropIns, checkSuccessorSettings, warnOfLostLabels } from "../stages/undeclared/check-successors";
 import type { DrainRecord } from "../model/drains/workloads";
 import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
@@ -151,6 +151,18 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
             ],
     },
     { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
+    {
+        name: "its successors' containerd drop-ins",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        steps: ({ handover, isDryRun }, { host }) =>
+            handover !== undefined &&
+            handover.kind !== "destroy" &&
+            handover.pendingSuccessor === undefined &&
+            isDryRun !== true &&
+            host?.hostFacts.dropIns?.[0] !== undefined &&
+            step(checkSuccessorDropIns, handover, host),
+    },
     {
         name: "its successors' processes",
         requiredAccess: "cluster",

@@ -70,7 +70,7 @@ function listTenants({ node, others, pods, daemonSets, volumes }: NodeUsage): Te
         tolerations,
         hostPaths,
     }));
-    const movingPods = pods.filter((pod) => !pod.mirror && pod.ownerKind !== "DaemonSet" && !hasFinished(pod));
+    const movingPods = pods.filter((pod) => !pod.mirror && outlivesNode(pod));
     // A local volume is lost or moved whatever labels the successor has.
     const networkVolumes = volumes.filter((volume) => volume.claim !== undefined && !isLocalTo(node, volume, others));
     return [
@@ -82,6 +82,11 @@ function listTenants({ node, others, pods, daemonSets, volumes }: NodeUsage): Te
         })),
         ...networkVolumes.map(({ name, nodeSelectorTerms: terms }) => ({ title: `PersistentVolume ${name}`, terms })),
     ];
+}
+
+/** A DaemonSet's pod ends with its Node. If the DaemonSet fits the successor, the health checks cover its pod there. */
+function outlivesNode(pod: WorkloadPod): boolean {
+    return pod.ownerKind !== "DaemonSet" && !hasFinished(pod);
 }
 
 function fits({ terms, tolerations }: Tenant, node: NodeObject): boolean {
@@ -113,7 +118,7 @@ function findRuntimeNeed(
     const suppliedHandlers = ["runc", ...supplied.flatMap(({ handlers }) => handlers)];
     const lost = features.handlers.filter((handler) => !suppliedHandlers.includes(handler));
     const user = pods.find(
-        (pod) => !hasFinished(pod) && lost.includes(runtimeHandlers.get(pod.runtimeClass ?? "") ?? ""),
+        (pod) => outlivesNode(pod) && lost.includes(runtimeHandlers.get(pod.runtimeClass ?? "") ?? ""),
     );
     return user && `pod ${qualifiedName(user)} uses its RuntimeClass ${user.runtimeClass ?? ""}`;
 }

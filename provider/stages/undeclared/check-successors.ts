@@ -3,7 +3,7 @@ import { bestEffort, checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { isAwaitingCloudProvider } from "../../decide/join/new-node";
+import { isAwaitingCloudProvider, isStillStarting } from "../../decide/join/new-node";
 import { describeSettings, giveUpAdvice, keepAdvice } from "../../decide/undeclared/describe";
 import { enablesCloudProvider } from "../../decide/undeclared/flags";
 import { withNeeds } from "../../decide/undeclared/needs";
@@ -23,6 +23,7 @@ import { type ReadableHost, readFileSettings } from "./file-settings";
 import { readJoinPredictor, readUndeclared, readUsage } from "./survey";
 
 const STAGE = "comparing the successor's settings";
+const DROP_INS_STAGE = "comparing the successor's drop-ins";
 
 const REJOIN_ADVICE =
     "Only a Node that registers with the cloud provider's flag gets a providerID, so also change `triggers` of the new node, which erases it and joins it again.";
@@ -47,29 +48,66 @@ interface Verdict {
 
 type Subject = Operation & Pick<HostOperation, "isDryRun">;
 
-/** `host` is undefined if the leaving node's host is unreachable. Its labels and taints are still compared. */
+/**
+ * `host` is undefined if the leaving node's host is unreachable. Its labels and taints are still compared. The containerd
+ * drop-ins of a successor that has joined are left to `checkSuccessorDropIns`.
+ */
 export const checkSuccessorSettings = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
-    async (operation: Subject, handover: Handover, host: ReadableHost | undefined, deadline: Deadline) => {
-        const isStrict = erasurePolicyOf(operation).protection === "strict";
+    (operation: Subject, handover: Handover, host: ReadableHost | undefined, deadline: Deadline) => {
+        const scope = { host, includes: (setting: LocalSetting) => !isDropIn(setting) };
         const comparison = handover.pendingSuccessor
             ? compareWithFutureJoin(operation, handover.pendingSuccessor, host)
-            : compareWithJoined(operation, listJoinedSuccessors(operation, handover), host, deadline);
-        // A comparison that can only warn must not stop the removal by failing.
-        const verdict = await (isStrict
-            ? comparison
-            : checkOrWarn(operation.log, "what its successor lacks", comparison));
-        if (verdict === undefined || verdict.lacking.length === 0) return;
-        const { subject, lacking, mayStop } = verdict;
-        const needed = lacking.filter((setting) => setting.neededBy !== undefined && mayStop(setting));
-        if (needed.length > 0 && isStrict) throw lackingSettingsError(operation, verdict, needed);
-        operation.log.warn(
-            `${subject} what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "the new node")}`,
-        );
+            : compareWithJoined(operation, listJoinedSuccessors(operation, handover), scope, deadline);
+        return refuseOrWarn(operation, STAGE, comparison);
     },
     { retriesApi: true },
 );
+
+/** A DaemonSet, such as the toolkit of NVIDIA's GPU operator, may write a drop-in minutes after the join. */
+export const checkSuccessorDropIns = stage(
+    DROP_INS_STAGE,
+    ({ timeouts }) => timeouts.ready,
+    (operation: Operation, handover: Handover, host: ReadableHost, deadline: Deadline) => {
+        const successors = listJoinedSuccessors(operation, handover);
+        const compare = (): Promise<Verdict | undefined> =>
+            compareWithJoined(operation, successors, { host, includes: isDropIn }, deadline);
+        const compareWhenStarted = async (): Promise<Verdict | undefined> => {
+            const verdict = await compare();
+            if (verdict === undefined || listNeeded(verdict).length === 0) return verdict;
+            // `verifySuccessors` has waited for one successor only, which may be an older node of the pool.
+            await awaitDaemonSets(operation, successors, deadline);
+            return compare();
+        };
+        return refuseOrWarn(operation, DROP_INS_STAGE, compareWhenStarted());
+    },
+    { retriesApi: true },
+);
+
+async function refuseOrWarn(
+    operation: Operation,
+    stageName: string,
+    comparison: Promise<Verdict | undefined>,
+): Promise<void> {
+    const isStrict = erasurePolicyOf(operation).protection === "strict";
+    // A comparison that can only warn must not stop the removal by failing.
+    const verdict = await (isStrict ? comparison : checkOrWarn(operation.log, "what its successor lacks", comparison));
+    if (verdict === undefined || verdict.lacking.length === 0) return;
+    if (isStrict && listNeeded(verdict).length > 0) throw lackingSettingsError(operation, stageName, verdict);
+    const { subject, lacking } = verdict;
+    operation.log.warn(
+        `${subject} what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "the new node")}`,
+    );
+}
+
+function listNeeded({ lacking, mayStop }: Verdict): LackingSetting[] {
+    return lacking.filter((setting) => setting.neededBy !== undefined && mayStop(setting));
+}
+
+function isDropIn({ kind }: LocalSetting): boolean {
+    return kind === "containerd drop-in";
+}
 
 /** A shrink is never stopped. It may still be the second half of a replacement whose new nodes an earlier run has added. */
 export async function warnOfLostLabels(operation: Operation): Promise<void> {
@@ -101,7 +139,7 @@ async function compareWithFutureJoin(
         subject: "its successor would not get",
         lacking: await findLackingWithNeeds(operation, undeclared, supply),
         present: supply.present,
-        mayStop: ({ kind }) => kind !== "label" && kind !== "containerd drop-in",
+        mayStop: (setting) => setting.kind !== "label" && !isDropIn(setting),
         advice: inputs === undefined && STORE_FIRST_ADVICE,
     };
 }
@@ -110,11 +148,14 @@ async function compareWithFutureJoin(
 async function compareWithJoined(
     operation: Operation,
     successors: readonly JoinedSuccessor[],
-    host: ReadableHost | undefined,
+    {
+        host,
+        includes,
+    }: { readonly host: ReadableHost | undefined; readonly includes: (setting: LocalSetting) => boolean },
     deadline: Deadline,
 ): Promise<Verdict | undefined> {
     if (successors.length === 0) return undefined;
-    let lacking = await readUndeclared(operation, host, commandDeadline());
+    let lacking = (await readUndeclared(operation, host, commandDeadline())).filter(includes);
     const present: LocalSetting[] = [];
     for (const successor of successors) {
         if (lacking.length === 0) return undefined;
@@ -219,17 +260,28 @@ function awaitProviderId({ cluster: { kube } }: Operation, name: string, deadlin
     return waitFor({ stage: STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible: true, poll });
 }
 
-function lackingSettingsError(
-    operation: Operation,
-    { subject, lacking, present, advice }: Verdict,
-    needed: readonly LackingSetting[],
-): RefusedError {
+function awaitDaemonSets(
+    { cluster: { kube } }: Operation,
+    successors: readonly JoinedSuccessor[],
+    deadline: Deadline,
+): Promise<void> {
+    const poll = async (): Promise<PollResult<undefined>> => {
+        for (const { name, node } of successors)
+            if (node && !deadline.expired && isStillStarting(node, await kube.system.podsOn(name), kube.now()))
+                return { pendingReason: `the DaemonSets on ${name} may still write a containerd drop-in` };
+        return { done: undefined };
+    };
+    return waitFor({ stage: DROP_INS_STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible: true, poll });
+}
+
+function lackingSettingsError(operation: Operation, stageName: string, verdict: Verdict): RefusedError {
+    const { subject, lacking, present, advice } = verdict;
     const { clusterFacts, inputs, progress, wasAlreadyChanged } = operation;
     const remaining = remainingOf(operation, clusterFacts.nodes);
     const old = { nodes: clusterFacts.nodes.filter((node) => !remaining.includes(node)), host: inputs.host };
-    const waysOut = needed.map((setting) => giveUpAdvice(setting, old, present));
+    const waysOut = listNeeded(verdict).map((setting) => giveUpAdvice(setting, old, present));
     return new RefusedError({
-        stage: STAGE,
+        stage: stageName,
         host: inputs.host,
         topic: "undeclared-settings",
         what: `it stays in the cluster, because ${subject} what the program does not declare: ${describeSettings(lacking)}`,

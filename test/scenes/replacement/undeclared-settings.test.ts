@@ -188,8 +188,56 @@ const needScenes = NEEDS.flatMap((need, index): SceneCase[] => {
 
 const labelled = { ...start, beforeAdoption: (scene: Scene) => label(scene, "w1 w2", EDGE) };
 
+const NVIDIA = "/etc/k0s/containerd.d/nvidia.toml";
+const GPU = { "nvidia.com/gpu.present": "true" };
+const DRIVER_BUILD_SECONDS = 240;
+
+/** Like NVIDIA's GPU operator, labels each of these machines' Nodes, and writes a drop-in once the driver is built. */
+async function runGpuOperator(scene: Scene, machines: string): Promise<void> {
+    const { sim } = scene;
+    const dropIn = 'version = 3\n[plugins."io.containerd.cri.v1.runtime".containerd.runtimes.nvidia]\n';
+    const operate = (name: string): void => {
+        if (scene.node(name) === undefined) return void sim.world.clock.after(1, () => operate(name));
+        label(scene, name, GPU);
+        sim.world.clock.after(DRIVER_BUILD_SECONDS, () => sim.getHost(name).files.write(NVIDIA, dropIn, 0o644));
+    };
+    machines.split(" ").forEach(operate);
+    sim.cluster.store.create(RESOURCES.runtimeClasses, { metadata: { name: "nvidia" }, handler: "nvidia" });
+    scene.apps.add({
+        name: "device-plugin",
+        kind: "DaemonSet",
+        nodeSelector: GPU,
+        runtimeClassName: "nvidia",
+        startSeconds: DRIVER_BUILD_SECONDS,
+        readiness: "probe",
+    });
+    await scene.wait(DRIVER_BUILD_SECONDS + 60);
+}
+
 describeScenes("a node's undeclared settings", __filename, [
     ...needScenes,
+    ...["w1=w3 w2", "w3 w2"].map((hosts): SceneCase => ({
+        title: `do not include a drop-in that a DaemonSet writes minutes after the join (${hosts})`,
+        start: { ...start, all: { timeouts: { ready: 600 } } },
+        async play(scene) {
+            await runGpuOperator(scene, "w1 w2 w3");
+            scene.apps.add({ name: "model", on: ["w1", "w2"], runtimeClassName: "nvidia" });
+            await scene.wait(30);
+            await scene.up(workers(hosts));
+            assert.deepEqual(scene.erased, ["w1"]);
+            assert.doesNotMatch(scene.warnings, UNDECLARED);
+        },
+    })),
+    {
+        title: "only warn of a drop-in whose RuntimeClass no pod but a DaemonSet's uses",
+        start,
+        async play(scene) {
+            await runGpuOperator(scene, "w1 w2");
+            await scene.up(workers("w1=w3 w2"));
+            assert.deepEqual(scene.erased, ["w1"]);
+            assert.match(scene.warnings, /w3 lacks .* containerd drop-in \S+nvidia.toml\. /);
+        },
+    },
     {
         title: "are named once in an adoption, without a variable's value, and a replacement with the printed inputs has them all",
         start: {
