@@ -33,6 +33,7 @@ import { readConfig, readYaml, type RuntimeConfig } from "./config-files";
 import { serviceCommandOf } from "./helper-binary";
 import { requireK0sManagedEtcd } from "./storage";
 import { K0sUnresponsive, NeverJoined, NoLeader, NotInstalled, UnusableHelper } from "./unusable-helper";
+import { keepsMachineId } from "../model/membership/machine-id";
 
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
 const ETCD_ERROR_WAIT = 1000;
@@ -197,7 +198,7 @@ export async function openController(
         },
         etcdAt: (otherHost, timeout) => clients.etcd(otherHost, etcdCredentials, { timeout }),
         isStillValid: ({ machineId, status }) =>
-            machineId === facts.machineId &&
+            keepsMachineId(facts.machineId, machineId) &&
             status.state === "responding" &&
             status.dataDir === dataDir &&
             // The invocation ID changes whenever the service starts. Without an ID, a restart cannot be ruled out.

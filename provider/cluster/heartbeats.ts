@@ -64,6 +64,15 @@ export async function withHeartbeatOf<T extends Heartbeats>(kube: Kube, cluster:
     };
 }
 
+/** Reads the heartbeats of a few Nodes, for a step that polls them. */
+export async function readHeartbeatsOf(kube: Kube, nodes: readonly NodeObject[]): Promise<Omit<Heartbeats, "nodes">> {
+    if (nodes.length > LEASES_PER_REQUEST) return listHeartbeats(kube);
+    const checkedHeartbeats = nodes.map(({ name }) => name);
+    const leases = await Promise.all(checkedHeartbeats.map((name) => kube.lease(NODE_LEASE_NAMESPACE, name)));
+    const heartbeats = renewTimesOf(leases.filter((lease) => lease !== undefined));
+    return { heartbeats, checkedHeartbeats, now: kube.now() };
+}
+
 async function listHeartbeats(kube: Kube): Promise<Pick<ClusterFacts, "heartbeats" | "now">> {
     return { heartbeats: renewTimesOf(await kube.leases(NODE_LEASE_NAMESPACE)), now: kube.now() };
 }

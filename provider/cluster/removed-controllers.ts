@@ -6,6 +6,7 @@ import { normalizeAddress, haveCommonAddress, intersectAddresses } from "../mode
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Member, memberIdToHex } from "../model/cluster";
 import { asArray, tryParseJson, isStringArray, objectOrEmpty } from "../model/raw-object";
+import { compareMachineIds } from "../model/membership/machine-id";
 
 /**
  * Holds a JSON array of `RemovedController`. It is set on the `kube-system` namespace, because that object identifies
@@ -106,8 +107,8 @@ function coversAllAddresses(record: RemovedController, other: RemovedController)
 }
 
 function isSameHost(record: RemovedController, { identifyingAddresses, machineId }: JoiningController): boolean {
-    const isSameMachine = machineId !== "" && record.machineId === machineId;
-    return isSameMachine || haveCommonAddress(record.addresses, identifyingAddresses);
+    const hasSameId = compareMachineIds(record.machineId, machineId) === "same";
+    return hasSameId || haveCommonAddress(record.addresses, identifyingAddresses);
 }
 
 function withoutAddresses(record: RemovedController, reusedAddresses: readonly string[]): RemovedController[] {

@@ -16,6 +16,7 @@ import {
     describeSlotPurpose,
     type SemaphoreSlot,
 } from "./slots";
+import { compareMachineIds } from "../model/membership/machine-id";
 
 export const LOCK_NAMESPACE = "kube-system";
 export const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
@@ -134,7 +135,7 @@ export function conflictsWithLease(kind: LockKind, lease: LeaseObject): boolean 
     if (isSemaphoreSlot(kind)) return countsAgainstLimit(kind, lease);
     if (isSlotLease(lease)) return false;
     if (lease.name === leaseNameOf(kind)) return false;
-    if (kind.machineId !== undefined && lease.annotations[MACHINE_ANNOTATION] === kind.machineId) return true;
+    if (compareMachineIds(lease.annotations[MACHINE_ANNOTATION], kind.machineId) === "same") return true;
     if (isHeldByThisProcess(lease)) return false;
     const wantsControlPlane = !("node" in kind);
     return wantsControlPlane || lease.name === CONTROL_PLANE_LEASE;

@@ -8,7 +8,7 @@
  */
 import { MkeError, reasonOf } from "../basics/errors";
 import { risksLeakingCredentials } from "../decide/join/early-copy";
-import { livenessOf, findNodeAndMember } from "../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, statusOf } from "../decide/dead-nodes/dead-nodes";
 import { recordedControllers, recordedWorkers } from "../decide/identity/recorded-nodes";
 import { mayBeClaimed } from "../decide/removal/removal-ownership";
 import { completeInputs } from "../inputs/check";
@@ -103,7 +103,7 @@ export async function checkDelete(
             drain: deleted.storedDrain,
         };
         const outputs = withReadableOutputs(approximate, stored);
-        const isDead = livenessOf(node, cluster).livenessState === "dead";
+        const isDead = statusOf(node, cluster).livenessState === "dead";
         const isDrainKnown = deleted.storedDrain !== undefined;
         const isReplaced = predictSuccessors(deleted.kind, node, cluster, run.departures(clusterId)).length > 0;
         const minimum =

@@ -4,7 +4,7 @@ import { shortList } from "../basics/text";
 import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
 import { predictCluster } from "../decide/preview/live-preview";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
-import { livenessOf } from "../decide/dead-nodes/dead-nodes";
+import { statusOf } from "../decide/dead-nodes/dead-nodes";
 import { blockingPredecessors, type ReplacementContext, selectRemovableNodes } from "../decide/dead-nodes/predecessors";
 import { recordedControllers } from "../decide/identity/recorded-nodes";
 import { refuseUnreachable } from "../decide/dead-nodes/unreachable";
@@ -32,6 +32,7 @@ import {
     reportObstacles,
     reportRemovalObstacles,
 } from "./live-obstacles";
+import { compareMachineIds } from "../model/membership/machine-id";
 
 const OWN_CONNECTION_ADVICE =
     "A preview cannot read a dropped node's own `connection`: if the host responds to that, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
@@ -131,7 +132,7 @@ export function checkRemoval(
             const isAboutHost = isRefusal(plan) && plan.topic === "living-node";
             if (isExact && isAboutHost && failOnChangedHostKey(preview, subject, facts, plan)) return true;
             // Borrowed credentials prove a host unreachable only if the cluster agrees.
-            const isDead = livenessOf(facts.state, facts.cluster).livenessState === "dead";
+            const isDead = statusOf(facts.state, facts.cluster).livenessState === "dead";
             const isAbsenceCertain = !isTentative || (isExact && isDead && facts.loginRejected !== true);
             const blocker = failsOnObstacles && isAbsenceCertain && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
@@ -153,7 +154,11 @@ export function checkRemoval(
                     );
             };
             if (isRefusal(plan)) reportIfBlocked([plan]);
-            const isHostFinal = failsOnObstacles && removal.isHostFinal && host?.machineId === state?.machineId;
+            const isHostFinal =
+                failsOnObstacles &&
+                removal.isHostFinal &&
+                host !== undefined &&
+                compareMachineIds(host.machineId, state?.machineId) !== "other";
             const planContext = { ...forecastContext, ...(isHostFinal && { isTentative: false }) };
             const mayLeaveEtcd = isRefusal(plan) || (plan.kind === "remove" && plan.steps.leave === "leave");
             const isBelowMinimum = mayLeaveEtcd && removal.minimum?.report(subject, host !== undefined) === true;
@@ -213,7 +218,7 @@ function refuseOverAbsentMachine(
     { runsLast }: PlannedRemoval,
 ): Refusal | undefined {
     if (plan.kind === "remove") return isStillInService(facts, plan) ? refuseUnmanagedNodes(facts) : undefined;
-    const liveness = livenessOf(facts.state, facts.cluster);
+    const liveness = statusOf(facts.state, facts.cluster);
     // A new machine at the same address would prove that the old one is gone, which needs no permission.
     return isRefusal(plan) && runsLast ? refuseUnreachable(toMatrixSituation(facts), liveness) : undefined;
 }

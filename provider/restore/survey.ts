@@ -18,13 +18,14 @@ import type { HostOpener } from "../cluster/shared-controller";
 import { withHostPaths } from "../decide/host/layout";
 import { isProbed, lostControllers } from "../decide/backups/restore-hosts";
 import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/backups/restore-types";
-import { addressesOf, isSameMachine } from "../model/addresses";
+import { addressesOf } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import { RESTORE_CLAIMS_DIRECTORY } from "../model/recovery/restore";
 import { isEtcdPortClosed } from "../operations/reconcile/probe-etcd";
 import { shortTimeoutSeconds, probeTarget } from "../operations/reconcile/target";
 import { commandDeadline } from "../stages/timing";
 import type { ResolvedHost, RestoreHosts } from "./hosts";
+import { mayBeSameHost } from "../decide/identity/identity";
 
 const PARALLEL_HOSTS = 64;
 /** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
@@ -57,9 +58,7 @@ export async function surveyHosts(
         });
     }
     // Exclude the target, which the hosts file may list under another address.
-    const others = listed.filter(
-        ({ host }) => host?.machineId !== target.host.machineId || !isSameMachine(host, target.host),
-    );
+    const others = listed.filter(({ host }) => host === undefined || !mayBeSameHost(host, target.host));
     const targetView = openHost(target.inputs.host, target.inputs.connection);
     const probeControllerPorts = async (address: string): Promise<string[]> => {
         const ports = [PORTS.etcdPeer, apiPortOf(archive.config)];

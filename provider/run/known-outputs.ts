@@ -3,8 +3,14 @@ import type { ObservedOutputs } from "../model/outputs";
 import type { NodeOutputs } from "../state/outputs";
 import { ControllerStates } from "./controller-states";
 import type { Announced, Impact } from "../model/rollout/impact";
+import { compareMachineIds, type MachineMatch } from "../model/membership/machine-id";
 
 type NodeName = Pick<NodeObject, "name" | "machineId">;
+
+interface KnownEntry {
+    readonly outs: NodeOutputs;
+    readonly wasStored: boolean;
+}
 
 /**
  * The outputs of the nodes that Pulumi has shown to this run. They let another node's operation connect to a node over
@@ -21,13 +27,16 @@ export class KnownOutputs {
     readonly announcedRedirects = new Set<string | undefined>();
     /** The tokens of the degraded nodes that this run updates, which starts a stopped k0s. */
     readonly announcedRepairs = new Set<string | undefined>();
-    private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
+    /** By cluster and Node name, then by machine ID: a successor may have its predecessor's name. */
+    private readonly byName = new Map<string, Map<string, KnownEntry>>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */
     remember(outs: NodeOutputs, { isResult }: { readonly isResult: boolean }): void {
-        const key = keyOf(outs.clusterId, { name: outs.nodeName, machineId: outs.machineId ?? "" });
-        const known = this.byNode.get(key) ?? { outs, wasStored: false };
-        this.byNode.set(key, isResult ? { ...known, outs } : { ...known, wasStored: true });
+        const [key, machineId = ""] = [keyOf(outs.clusterId, outs.nodeName), outs.machineId];
+        const machines = this.byName.get(key) ?? new Map<string, KnownEntry>();
+        const known = machines.get(machineId) ?? { outs, wasStored: false };
+        machines.set(machineId, isResult ? { ...known, outs } : { ...known, wasStored: true });
+        this.byName.set(key, machines);
     }
 
     announcedFor(token: string | undefined): Announced {
@@ -35,22 +44,30 @@ export class KnownOutputs {
     }
 
     findNode(clusterId: string, node: NodeName): NodeOutputs | undefined {
-        return this.byNode.get(keyOf(clusterId, node))?.outs;
+        return this.findEntry(clusterId, node)?.outs;
     }
 
     /** Omits the workers that this run has created. */
     findStoredWorker(clusterId: string, node: NodeName): NodeOutputs | undefined {
-        const known = this.byNode.get(keyOf(clusterId, node));
+        const known = this.findEntry(clusterId, node);
         return known?.wasStored === true && known.outs.role === "worker" ? known.outs : undefined;
     }
 
     findMember(clusterId: string, memberId = ""): NodeOutputs | undefined {
-        return [...this.byNode.values()].find(({ outs }) => outs.clusterId === clusterId && outs.memberId === memberId)
-            ?.outs;
+        return [...this.byName.values()]
+            .flatMap((machines) => [...machines.values()])
+            .find(({ outs }) => outs.clusterId === clusterId && outs.memberId === memberId)?.outs;
+    }
+
+    /** The entry with the Node's machine ID or, failing that, the latest one that may be on the Node's machine. */
+    private findEntry(clusterId: string, { name, machineId }: NodeName): KnownEntry | undefined {
+        const entries = [...(this.byName.get(keyOf(clusterId, name))?.values() ?? [])].reverse();
+        const findBy = (match: MachineMatch): KnownEntry | undefined =>
+            entries.find(({ outs }) => compareMachineIds(outs.machineId, machineId) === match);
+        return findBy("same") ?? findBy("unknown");
     }
 }
 
-/** Cloned machines can share a machine ID. */
-function keyOf(clusterId: string | undefined, { name, machineId }: NodeName): string {
-    return `${clusterId} ${machineId} ${name}`;
+function keyOf(clusterId: string | undefined, nodeName: string): string {
+    return `${clusterId} ${nodeName}`;
 }

@@ -10,6 +10,7 @@ import { MARKER_PATH } from "./probe";
 import type { HostFacts } from "../../model/host";
 import type { ScriptOutcome } from "./root-shell";
 import type { ScriptVariables } from "./script-protocol";
+import { keepsMachineId } from "../../model/membership/machine-id";
 
 /** The values that a script expects to find on the host. */
 export interface MachineIdentity {
@@ -71,7 +72,7 @@ export class MachineGuard {
         if (mismatch === undefined) return;
         const { machineId = "", token = "" } = mismatch;
         const { machineId: expected } = this.machine;
-        const hasDifferentId = expected !== "" && expected !== machineId;
+        const hasDifferentId = !keepsMachineId(expected, machineId);
         throw otherMachineError(
             stage,
             host,

@@ -40,6 +40,7 @@ import { parseRouterConfig } from "../k0s/router-config";
 import { tryParseK0sYaml } from "../k0s/yaml";
 import { parseNextStart } from "./next-start";
 import { parseRedactedCommand, unescapeDoubleQuoted } from "./unit-command";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /**
  * The marker: a file that records a node's owning resource, cluster, machine and unfinished operation. This path
@@ -281,7 +282,11 @@ function readFingerprint(pem: Buffer | undefined): string | undefined {
  */
 function managedPaths(record: ProbeRecord): string[] {
     const hostMarker = readMarker(record);
-    if (hostMarker?.put === undefined || hostMarker.machineId !== record.required("machine-id")) return [];
+    if (
+        hostMarker?.put === undefined ||
+        compareMachineIds(hostMarker.machineId, record.required("machine-id")) === "other"
+    )
+        return [];
     return [...hostMarker.put.files, ...hostMarker.put.directories];
 }
 

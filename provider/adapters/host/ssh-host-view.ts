@@ -14,6 +14,7 @@ import { type MachineGuard, type MachineIdentity, otherMachineError } from "./ma
 import { isReadOnlyScript, type ScriptName, type ScriptVariables } from "./script-protocol";
 import type { RootShell } from "./root-shell";
 import { directoryVariables, joinLines, serviceName, splitOutputLines } from "./script-variables";
+import { keepsMachineId } from "../../model/membership/machine-id";
 
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
 
@@ -182,7 +183,7 @@ export abstract class SshHostView implements HostView {
 
     /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */
     private requireSameMachine({ machineId }: Pick<HostFacts, "machineId">): void {
-        if (this.machineId !== "" && machineId !== this.machineId) {
+        if (!keepsMachineId(this.machineId, machineId)) {
             throw otherMachineError("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);
         }
         this.machineId = machineId;

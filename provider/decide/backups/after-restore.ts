@@ -10,6 +10,7 @@ import { controllerObjectName, OWNER_ANNOTATION } from "../host/names";
 import type { ReachableNode, RestorePlan } from "./plan-restore";
 import { isNodeOf } from "../identity/scenario";
 import { hasControllerKubelet } from "../../model/membership/node-identity";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers" | "controlNodes"> {
     /** The restored controller's EtcdMember; undefined until k0s has written its new member ID. */
@@ -31,7 +32,7 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan): Stal
     const isRestoredControllerNode = ({ name, machineId, annotations }: NodeObject): boolean =>
         plan.progress !== "none" &&
         name === plan.nodeName &&
-        machineId === host.machineId &&
+        compareMachineIds(machineId, host.machineId) !== "other" &&
         !(OWNER_ANNOTATION in annotations);
     const possiblyStaleNodes = cluster.nodes.filter(
         (node) => !keptWorkerNames.includes(node.name) && !isRestoredControllerNode(node),

@@ -1,36 +1,73 @@
 import { haveCommonAddress } from "../../model/addresses";
-import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 import type { HostFacts } from "../../model/host";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import type { KnownNode } from "../../model/outputs";
 import { hasK0sState } from "../join/bootstrap";
-import { type NodeLiveness, assessLiveness, type NodeAndMember } from "./liveness";
+import { assessLiveness, type NodeLiveness, type NodeAndMember, hasHeartbeat, isRecovering } from "./liveness";
 import type { HealthExemptions } from "../health/cluster-health";
-import { isNodeOfMember, isOnOtherMachine } from "../../model/membership/node-identity";
+import { isNodeOfMember, isOnOtherMachine, TOKEN_ANNOTATION } from "../../model/membership/node-identity";
+import { compareMachineIds } from "../../model/membership/machine-id";
+
+/** What the cluster alone shows of a node. Whether its host was wiped, or the node is gone, takes a probe. */
+export interface NodeStatus extends NodeAndMember, NodeLiveness {
+    /** Its etcd member is healthy or, without a member, its kubelet has a heartbeat. */
+    readonly isUp: boolean;
+    /**
+     * `serving`: its etcd member is healthy and its Node is Ready. It may lack one of the two, but not both.
+     * `recovering`: its Node has only just become NotReady. An unhealthy member is `broken`, as its outage may be old.
+     */
+    readonly service: "serving" | "recovering" | "broken";
+}
 
 /** Finds the node's Node object and etcd member. Ignores a Node of the same name on another machine. */
-export function findNodeAndMember({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): NodeAndMember {
-    const node = findNodeByName(cluster.nodes, nodeName);
+export function findNodeAndMember(identity: KnownNode, cluster: ClusterFacts): NodeAndMember {
+    const node = findNodeByName(cluster.nodes, identity.nodeName);
     return {
-        // An empty machine ID is unknown, so it counts as a match.
-        node: ["", machineId].includes(node?.machineId) ? node : undefined,
-        member: cluster.members.find(({ id }) => memberIdToHex(id) === memberId),
+        node: node === undefined || isNamesake(node, identity) ? undefined : node,
+        member: cluster.members.find(({ id }) => memberIdToHex(id) === identity.memberId),
     };
 }
 
+/** Without machine IDs to compare, it takes both another resource's token and another address. */
+function isNamesake(node: NodeObject, identity: KnownNode): boolean {
+    if (isOnOtherMachine(node, identity)) return true;
+    const { machineId, token, peerAddress } = identity;
+    if (compareMachineIds(node.machineId, machineId) === "same" || token === undefined || peerAddress === undefined)
+        return false;
+    return (node.annotations[TOKEN_ANNOTATION] ?? token) !== token && !haveCommonAddress(node.addresses, [peerAddress]);
+}
+
 /**
- * Determines a node's liveness from the cluster alone. It is dead if it has no healthy etcd member, and neither its
+ * Determines a node's status from the cluster alone. It is dead if it has no healthy etcd member, and neither its
  * kubelet nor k0s has renewed a Lease for a minute (safety.md 25).
  */
-export function livenessOf(identity: KnownNode, cluster: ClusterFacts): NodeLiveness {
-    const nodeAndMember = findNodeAndMember(identity, cluster);
-    const liveness = assessLiveness(nodeAndMember, cluster);
-    const { member } = nodeAndMember;
-    if (liveness.livenessState !== "dead" || member === undefined) return liveness;
-    const nodes = cluster.nodes.filter((node) => !isOnOtherMachine(node, identity));
-    if (heartbeatAge(member, { ...cluster, nodes }) >= DEAD_AFTER_MS) return liveness;
-    return { livenessState: "undecided", why: `controller ${member.name} renewed its Lease within the last minute` };
+export function statusOf(identity: KnownNode, cluster: ClusterFacts): NodeStatus {
+    const objects = findNodeAndMember(identity, cluster);
+    const { node, member } = objects;
+    const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";
+    const status = { ...objects, ...assessLiveness(objects, cluster), isUp, service: serviceOf(objects, cluster) };
+    if (status.livenessState !== "dead" || member === undefined) return status;
+    const nodes = cluster.nodes.filter((candidate) => !isOnOtherMachine(candidate, identity));
+    if (heartbeatAge(member, { ...cluster, nodes }) >= DEAD_AFTER_MS) return status;
+    const why = `controller ${member.name} renewed its Lease within the last minute`;
+    return { ...status, livenessState: "undecided", why };
+}
+
+function serviceOf({ node, member }: NodeAndMember, cluster: ClusterFacts): NodeStatus["service"] {
+    if (node?.ready === false) return isRecovering(node, cluster) ? "recovering" : "broken";
+    const isHealthy = member === undefined ? node !== undefined : member.health === "healthy";
+    return isHealthy ? "serving" : "broken";
+}
+
+export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
+    return statusOf(identity, cluster).service === "serving";
+}
+
+/** For a check that precedes the plan, and so cannot wait: a Node that is briefly NotReady still counts. */
+export function mayBeServing(identity: KnownNode, cluster: ClusterFacts): boolean {
+    return statusOf(identity, cluster).service !== "broken";
 }
 
 /** True if this host has the member's peer address, but neither a k0s service nor k0s data. */
@@ -41,13 +78,6 @@ export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): bo
 
 export function isErasedHostAt(addresses: readonly string[], host: HostFacts): boolean {
     return haveCommonAddress(host.addresses, addresses) && !hasK0sState(host);
-}
-
-/** True if the node's etcd member is healthy and its Node is Ready. It may lack one of the two, but not both. */
-export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
-    const { node, member } = findNodeAndMember(identity, cluster);
-    if (node === undefined && member === undefined) return false;
-    return (node?.ready ?? true) && (member === undefined || member.health === "healthy");
 }
 
 /**

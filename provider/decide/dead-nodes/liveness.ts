@@ -2,15 +2,22 @@ import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { DEAD_AFTER_MS } from "../../model/membership/heartbeats";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
-export const HEARTBEAT_MAX_AGE_MS = 20_000;
+const HEARTBEAT_MAX_AGE_MS = 20_000;
+const HEARTBEAT_INTERVAL_MS = 10_000;
+
+/**
+ * How long a Node may be NotReady before it counts as unhealthy (safety.md 22). Every new Node flaps once, for 5–8 s
+ * (observed.md 1).
+ */
+export const NOT_READY_GRACE_MS = 60_000;
 
 /** Seconds to keep rechecking an unreachable node that seems alive, before its removal is refused (safety.md 4). */
 export const LIVENESS_RECHECK_SECONDS = 60;
 
 /**
  * The liveness of an unreachable node. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is proven
- * healthy. `undecided`: neither holds, but its Node is still Ready or its last heartbeat is too recent for it to count
- * as dead.
+ * healthy. `undecided`: neither holds, but its Node's status is still the kubelet's, or its last heartbeat is too recent
+ * for it to count as dead.
  */
 export interface NodeLiveness {
     readonly livenessState: "alive" | "undecided" | "dead";
@@ -26,7 +33,7 @@ export interface NodeAndMember {
 
 /**
  * Enough if another machine or host key has appeared at the node's address (safety.md 4). If the host is merely silent,
- * only `livenessOf` proves a controller dead.
+ * only `statusOf` proves a controller dead.
  */
 export function assessLiveness({ node, member }: NodeAndMember, cluster: HeartbeatFacts): NodeLiveness {
     if (node !== undefined && hasHeartbeat(node, cluster)) {
@@ -34,7 +41,7 @@ export function assessLiveness({ node, member }: NodeAndMember, cluster: Heartbe
     }
     if (member?.health === "healthy")
         return { livenessState: "alive", why: `its etcd member ${member.name} is healthy` };
-    if (node !== undefined && (node.ready || cluster.now - leaseRenewTime(node, cluster) < DEAD_AFTER_MS)) {
+    if (node !== undefined && (hasKubeletStatus(node) || cluster.now - leaseRenewTime(node, cluster) < DEAD_AFTER_MS)) {
         return {
             livenessState: "undecided",
             why: `the kubelet of Node ${node.name} is not yet confirmed to have stopped`,
@@ -43,7 +50,7 @@ export function assessLiveness({ node, member }: NodeAndMember, cluster: Heartbe
     return { livenessState: "dead", why: "it has no running kubelet and no healthy etcd member" };
 }
 
-type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "checkedHeartbeats" | "now">;
+export type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "checkedHeartbeats" | "now">;
 
 /** True if the kubelet is alive, without which evicted pods cannot terminate. */
 export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: HeartbeatFacts): boolean {
@@ -56,6 +63,28 @@ export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: HeartbeatF
  */
 export function isRecentHeartbeat(renewTime: number, now: number): boolean {
     return now - renewTime <= HEARTBEAT_MAX_AGE_MS;
+}
+
+/**
+ * The node controller overwrites the Ready condition once the Lease has stopped changing, whatever time the Lease
+ * shows. Until then, an old Lease may only mean that the host's clock is slow.
+ */
+function hasKubeletStatus({ ready, notReadyReason }: NodeObject): boolean {
+    return ready || notReadyReason !== undefined;
+}
+
+/** True if the Node became NotReady too recently to count as unhealthy. */
+export function isBrieflyNotReady(node: NodeObject, cluster: HeartbeatFacts): boolean {
+    if (node.ready || node.readySince === 0) return false;
+    // A kubelet dates its condition and its Lease by the same clock, which may be behind the API server's.
+    const renewedAt = hasKubeletStatus(node) ? leaseRenewTime(node, cluster) : 0;
+    const now = renewedAt === 0 ? cluster.now : Math.min(cluster.now, renewedAt + HEARTBEAT_INTERVAL_MS);
+    return now - node.readySince < NOT_READY_GRACE_MS;
+}
+
+/** True if the Node is briefly NotReady, and the cluster alone shows that its kubelet still runs. */
+export function isRecovering(node: NodeObject, cluster: HeartbeatFacts): boolean {
+    return isBrieflyNotReady(node, cluster) && (hasHeartbeat(node, cluster) || hasKubeletStatus(node));
 }
 
 /** A Lease that was not read is no evidence that its kubelet has stopped. */

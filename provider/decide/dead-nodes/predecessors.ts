@@ -21,8 +21,7 @@ import {
 } from "../../model/program/intent";
 import { areInSameStack } from "../../model/program/owner";
 import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
-import { hasHeartbeat } from "./liveness";
-import { findNodeAndMember } from "./dead-nodes";
+import { findNodeAndMember, statusOf } from "./dead-nodes";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
 import { isProviderRequestedLeave } from "../etcd/etcd-verdict";
 import type { Refusal } from "../plans/refusal";
@@ -110,9 +109,8 @@ export function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: Cl
 
 /** Only a controller has a `memberId`. A controller is judged by its etcd member, a worker by its heartbeat. */
 function isDown(departingNode: DepartingNode, cluster: ClusterFacts): boolean {
-    const { node, member } = findNodeAndMember(departingNode, cluster);
-    if (departingNode.memberId !== undefined) return member?.health !== "healthy";
-    return node === undefined || !hasHeartbeat(node, cluster);
+    const { member, isUp } = statusOf(departingNode, cluster);
+    return !isUp || (departingNode.memberId !== undefined && member === undefined);
 }
 
 /**

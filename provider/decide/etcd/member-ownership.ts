@@ -3,6 +3,7 @@ import { type Member, tryParseMemberId } from "../../model/cluster";
 import { isOtherMachine, checkHostOwnership } from "../identity/identity";
 import { interruptedMembershipChange, isRemovalOfMember, wasMemberBeforeOperation } from "../plans/plan-common";
 import type { RemovalSituation } from "../plans/plan-types";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /**
  * True if the etcd member provably belongs to the node being removed (safety.md 5, 11). A matching address is no proof,
@@ -43,5 +44,5 @@ function hasNodeOfStoredMachine({ peerHosts }: Member, { host, state, cluster }:
     if (state?.memberId !== undefined || (host !== undefined && isOtherMachine(host, state))) return false;
     return cluster.nodes
         .filter(({ addresses }) => haveCommonAddress(addresses, peerHosts))
-        .some(({ machineId }) => machineId !== "" && machineId === state?.machineId);
+        .some(({ machineId }) => compareMachineIds(machineId, state?.machineId) === "same");
 }

@@ -2,46 +2,44 @@
  * A broken node gets no protection for its workloads (safety.md 38), and few checks after a change. So a node whose k0s
  * runs, or ran a moment ago, gets time to recover before it counts as broken.
  */
-import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { heartbeatAge } from "../../model/membership/heartbeats";
-import type { KnownNode } from "../../model/outputs";
-import { findNodeAndMember, isServing } from "../dead-nodes/dead-nodes";
-import { hasHeartbeat, HEARTBEAT_MAX_AGE_MS, type NodeAndMember } from "../dead-nodes/liveness";
+import { lastHeartbeatOf } from "../../model/membership/heartbeats";
+import {
+    hasHeartbeat,
+    type NodeAndMember,
+    isRecentHeartbeat,
+    isBrieflyNotReady,
+    NOT_READY_GRACE_MS,
+    isRecovering,
+} from "../dead-nodes/liveness";
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
 import type { Plan } from "../tasks/facts";
-import { isBrieflyNotReady, NOT_READY_GRACE_MS } from "./cluster-health";
 
-interface ObservedNode extends NodeAndMember {
+interface ObservedNode extends Pick<NodeAndMember, "node">, Partial<Pick<NodeAndMember, "member">> {
     /** Undefined if the node's own machine cannot be read. */
     readonly host: HostFacts | undefined;
 }
 
+type Wait = Pick<Plan, "shouldRecheck" | "recheckSeconds" | "briefOutage">;
+
 /** The fields that make a plan wait for the node. Undefined if the node serves, or is not expected to recover. */
-export function awaitBriefOutage(
-    observed: ObservedNode,
-    cluster: ClusterFacts,
-): Pick<Plan, "shouldRecheck" | "recheckSeconds" | "briefOutage"> | undefined {
-    const { node, member } = observed;
-    if (!mayRecover(observed, cluster)) return undefined;
-    if (node !== undefined && hasJustBecomeNotReady(node, observed.host, cluster)) {
-        const briefOutage = `Node ${node.name} has only just become NotReady`;
-        return { shouldRecheck: true, recheckSeconds: NOT_READY_GRACE_MS / 1000, briefOutage };
-    }
+export function awaitBriefOutage(observed: ObservedNode, cluster: ClusterFacts): Wait | undefined {
+    const { member } = observed;
+    const nodeWait = awaitReadyNode(observed, cluster);
+    if (nodeWait !== undefined || !mayRecover(observed, cluster)) return nodeWait;
     // etcd does not record since when a member has been unhealthy, so the default wait applies.
     if (member === undefined || member.health === "healthy") return undefined;
     return { shouldRecheck: true, briefOutage: `controller ${member.name} is unhealthy, but may recover` };
 }
 
-/** For a check that precedes the plan, and so cannot wait: a Node that is briefly NotReady still counts. */
-export function mayBeServing(identity: KnownNode, cluster: ClusterFacts): boolean {
-    const { node } = findNodeAndMember(identity, cluster);
-    // An unhealthy member does not count, because its outage may be old.
-    return (
-        isServing(identity, cluster) ||
-        awaitBriefOutage({ host: undefined, node, member: undefined }, cluster) !== undefined
-    );
+/** The fields that make a plan wait for a Node that has only just become NotReady, and is expected to recover. */
+export function awaitReadyNode(observed: ObservedNode, cluster: ClusterFacts): Wait | undefined {
+    const { node } = observed;
+    if (node === undefined || !isBrieflyNotReady(node, cluster) || !mayRecover(observed, cluster)) return undefined;
+    const briefOutage = `Node ${node.name} has only just become NotReady`;
+    return { shouldRecheck: true, recheckSeconds: NOT_READY_GRACE_MS / 1000, briefOutage };
 }
 
 /** True if an interrupted removal appears to have stopped k0s. The marker is pulumi-mke's state file on the host. */
@@ -52,16 +50,11 @@ export function wasK0sStopped(host: HostFacts | undefined): boolean {
 }
 
 function mayRecover({ host, node, member }: ObservedNode, cluster: ClusterFacts): boolean {
-    const hasKubelet = node !== undefined && hasHeartbeat(node, cluster);
+    const hasKubelet = node !== undefined && (hasHeartbeat(node, cluster) || isRecovering(node, cluster));
     if (host === undefined) return hasKubelet;
     const unit = k0sUnitOf(host);
     if (unit === undefined || wasK0sStopped(host)) return false;
     // The service is inactive for a moment in every restart, so recent signs of life count too.
-    const hasControllerLease = member !== undefined && heartbeatAge(member, cluster) <= HEARTBEAT_MAX_AGE_MS;
+    const hasControllerLease = member !== undefined && isRecentHeartbeat(lastHeartbeatOf(member, cluster), cluster.now);
     return isActiveOrActivating(unit) || hasKubelet || hasControllerLease || node?.ready === true;
-}
-
-/** The kubelet dates the condition, unless it has gone silent. So the host's clock counts if it is behind. */
-function hasJustBecomeNotReady(node: NodeObject, host: HostFacts | undefined, { now }: ClusterFacts): boolean {
-    return !node.ready && isBrieflyNotReady(node, host === undefined ? now : Math.min(now, host.clock * 1000));
 }

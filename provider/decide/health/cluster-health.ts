@@ -16,18 +16,12 @@ import type { Obstacle } from "../../model/checks/obstacle";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { areWithinSkew } from "../upgrade/controller-versions";
-import { assessLiveness } from "../dead-nodes/liveness";
+import { assessLiveness, isBrieflyNotReady } from "../dead-nodes/liveness";
 import { isWipedMember, isWipedNode, rebuildAdvice } from "../dead-nodes/wiped-nodes";
 import { isUnmanaged } from "./autoscaled";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
-
-/**
- * How long a Node may be NotReady before it counts as unhealthy (safety.md 22). Every new Node flaps once, for 5–8 s
- * (observed.md 1).
- */
-export const NOT_READY_GRACE_MS = 60_000;
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
@@ -166,10 +160,10 @@ function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemption
 
 /** Reports the NotReady Nodes. Workers are reported only if more of them are NotReady than `maxNotReadyWorkers`. */
 function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
-    const { nodes, now } = cluster;
+    const { nodes } = cluster;
     const workers = new Set(nodes.filter((node) => isWorker(node, cluster)));
     const isTransient = (node: NodeObject): boolean =>
-        isBrieflyNotReady(node, now) ||
+        isBrieflyNotReady(node, cluster) ||
         exemptions.unconfirmedNodeNames?.includes(node.name) === true ||
         // Another operation may be removing this controller even if the lock does not say so yet, because an operation
         // records its target in the lock only after it has taken a backup.
@@ -216,7 +210,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
 export function listDeadWorkers(workers: readonly NodeObject[], cluster: ClusterFacts): string[] {
     if (cluster.members.some(({ health }) => health !== "healthy")) return [];
     return workers
-        .filter((node) => isDeletableDeadNode(node, cluster) && !isBrieflyNotReady(node, cluster.now))
+        .filter((node) => isDeletableDeadNode(node, cluster) && !isBrieflyNotReady(node, cluster))
         .map(({ name }) => name);
 }
 
@@ -258,11 +252,6 @@ function staleNodeAdvice({ name }: NodeObject): string {
         `The kubelet of Node ${name} has stopped: if its machine is gone, or was wiped and has no resource, run \`kubectl delete node ${name}\`. ` +
         "Deleting a Node prevents moving its local volumes."
     );
-}
-
-/** True if the Node became NotReady too recently to count as unhealthy. `now` is the API server's time. */
-export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">, now: number): boolean {
-    return readySince > 0 && now - readySince < NOT_READY_GRACE_MS;
 }
 
 /**

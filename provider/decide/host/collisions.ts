@@ -7,6 +7,7 @@ import { addressesOf, isSameMachine, haveCommonAddress } from "../../model/addre
 import { controllerObjectName } from "./names";
 import { isNodeOf } from "../identity/scenario";
 import { type Refusal, refuse } from "../plans/refusal";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 interface ClusterObjects extends Pick<ClusterFacts, "controlNodes"> {
     readonly nodes: readonly Pick<NodeObject, "name" | "machineId" | "addresses">[];
@@ -70,19 +71,21 @@ export function refuseDuplicateMachineId(
     host: HostFacts,
     { nodes, helperController }: ClusterFacts,
 ): Refusal | undefined {
-    if (host.machineId === "") return undefined;
+    const hasHelperId = compareMachineIds(helperController.machineId, host.machineId) === "same";
     // `helperController` is the existing controller through which the provider accesses the cluster. It may have no
     // Node.
-    if (helperController.machineId === host.machineId && !isSameMachine(helperController, host))
+    if (hasHelperId && !isSameMachine(helperController, host))
         return duplicateMachineIdRefusal(helperController.address);
     // A Node with this machine ID is the host itself if the two share an address, and a clone otherwise. However, some
     // cloud providers also report bridge addresses such as 172.17.0.1, which many hosts share. An address that the
     // helper has too is evidently not unique, so it is left out of the comparison.
-    const helperAddresses = helperController.machineId === host.machineId ? [] : addressesOf(helperController);
+    const helperAddresses = hasHelperId ? [] : addressesOf(helperController);
     const uniqueAddresses = addressesOf(host).filter((address) => !helperAddresses.includes(address));
     const duplicateNode = nodes.find(
         ({ ready, machineId, addresses }) =>
-            ready && machineId === host.machineId && !haveCommonAddress(addresses, uniqueAddresses),
+            ready &&
+            compareMachineIds(machineId, host.machineId) === "same" &&
+            !haveCommonAddress(addresses, uniqueAddresses),
     );
     return duplicateNode === undefined ? undefined : duplicateMachineIdRefusal(duplicateNode.name);
 }

@@ -7,11 +7,12 @@
  * in the Node's annotations and in the "marker", the file `/etc/pulumi-mke/node.json` on the host.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, isSameMachine } from "../../model/addresses";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { parseOwner, buildNodeUrn } from "../../model/program/owner";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /**
  * Which cluster's CA a host has.
@@ -68,8 +69,8 @@ export function checkHostOwnership(
     }
     if (hasMatchingMarker(host, state, cluster))
         return { isOwned: true, why: "it has this resource's ownership marker" };
-    const isSameMachine = host.machineId !== "" && host.machineId === state?.machineId;
-    if (isSameMachine && identifyHostCluster(host, cluster) === "same-cluster") {
+    const hasStoredId = compareMachineIds(host.machineId, state?.machineId) === "same";
+    if (hasStoredId && identifyHostCluster(host, cluster) === "same-cluster") {
         return { isOwned: true, why: "it holds this cluster's CA and is the machine in state" };
     }
     return {
@@ -78,10 +79,20 @@ export function checkHostOwnership(
     };
 }
 
-/** True if the state has a machine ID and the host's differs, unless `recognizeMachine` has recognised the host. */
+/** True if the host and the state have different machine IDs, unless `recognizeMachine` has recognised the host. */
 export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): boolean {
-    return ![undefined, "", host.machineId, host.formerMachineId].includes(state?.machineId);
+    return (
+        compareMachineIds(host.machineId, state?.machineId) === "other" &&
+        compareMachineIds(host.formerMachineId, state?.machineId) !== "same"
+    );
 }
+
+/** True if two probes have reached one host. Clones share a machine ID, so the addresses must match too. */
+export function mayBeSameHost(first: ProbedHost, second: ProbedHost): boolean {
+    return compareMachineIds(first.machineId, second.machineId) !== "other" && isSameMachine(first, second);
+}
+
+type ProbedHost = Pick<HostFacts, "machineId" | "address" | "addresses">;
 
 function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {
     const marker = ownershipMarkerOf(host);
@@ -91,7 +102,7 @@ function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clus
 
 /** Returns the host's ownership marker. Ignores a marker with another machine ID, as found on a cloned disk. */
 export function ownershipMarkerOf({ marker, machineId }: HostFacts): HostMarker | undefined {
-    return marker?.machineId === machineId ? marker : undefined;
+    return compareMachineIds(marker?.machineId, machineId) === "other" ? undefined : marker;
 }
 
 /** What is on record about another node. A host that has no node yet has none of these values. */
@@ -116,8 +127,12 @@ export function isExpectedNode(
 }
 
 /** True if the host has both the machine ID and the marker of a stored node. A full copy of that machine has them too. */
-export function isMachineOfNode(host: HostFacts, { machineId = "", clusterId, token }: KnownNode): boolean {
-    return machineId !== "" && token !== undefined && isExpectedNode(host, { machineId, clusterId, token });
+export function isMachineOfNode(host: HostFacts, { machineId, clusterId, token }: KnownNode): boolean {
+    return (
+        compareMachineIds(host.machineId, machineId) === "same" &&
+        token !== undefined &&
+        isExpectedNode(host, { machineId, clusterId, token })
+    );
 }
 
 /** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */

@@ -10,6 +10,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import type { KnownNode } from "../../model/outputs";
 import { findHostMember } from "../etcd/host-member";
 import { isOtherMachine } from "./identity";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 export const READOPT_ADVICE =
     "The host may be a copy of the node's disk. If it is the node itself with a new machine ID, make sure that k0s runs " +
@@ -26,7 +27,8 @@ export function recognizeMachine(host: HostFacts, state: KnownNode, cluster: Clu
         marker.clusterId === cluster.helperController.clusterId &&
         haveCommonAddress(host.addresses, [state.peerAddress ?? ""]);
     // A removal that has recognised the machine writes the new ID to the marker, and then stops the node.
-    const isBeingRemoved = marker.machineId === machineId && marker.operation?.kind === "remove";
+    const isBeingRemoved =
+        compareMachineIds(marker.machineId, machineId) === "same" && marker.operation?.kind === "remove";
     if (!hasStoredIdentity || !(isBeingRemoved || runsStoredNode(host, state, cluster))) return host;
     return { ...host, formerMachineId: state.machineId, marker: { ...marker, machineId } };
 }
@@ -53,8 +55,8 @@ export function withCurrentMachineId(
     host: HostFacts | undefined,
     { nodes }: ClusterFacts,
 ): KnownNode {
-    if (state.machineId === undefined || host?.formerMachineId !== state.machineId) return state;
-    return findNodeByName(nodes, state.nodeName)?.machineId === state.machineId
+    if (host === undefined || compareMachineIds(host.formerMachineId, state.machineId) !== "same") return state;
+    return compareMachineIds(findNodeByName(nodes, state.nodeName)?.machineId, state.machineId) === "same"
         ? state
         : { ...state, machineId: host.machineId };
 }

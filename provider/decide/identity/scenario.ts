@@ -7,6 +7,7 @@ import { MATRIX, type Scenario } from "../tables/matrix";
 import { type Refusal, refuse } from "../plans/refusal";
 import { describeNotReady } from "../health/readiness";
 import { runsWorker } from "./role";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 export interface ScenarioReport {
     readonly kind: "scenario";
@@ -73,14 +74,23 @@ export function isNodeOf(
     host: HostFacts,
     { machineId, addresses }: Pick<NodeObject, "machineId" | "addresses">,
 ): boolean {
-    if (machineId !== "" && machineId === host.machineId) return true;
+    if (compareMachineIds(machineId, host.machineId) === "same") return true;
     return haveCommonAddress(addresses, addressesOf(host));
 }
 
 /** Requires both the machine ID and an address to match, which excludes a cloned machine. */
 export function isExactNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
-    if (machineId === "" || machineId !== host.machineId) return false;
+    if (compareMachineIds(machineId, host.machineId) !== "same") return false;
     return haveCommonAddress(addresses, addressesOf(host));
+}
+
+/**
+ * True if the Node's status is not from this host's kubelet. The boot ID decides if only one of the two has a machine
+ * ID, or neither.
+ */
+export function hasEarlierKubelet(host: HostFacts, { machineId, bootId }: NodeObject): boolean {
+    const match = compareMachineIds(machineId, host.machineId);
+    return match === "unknown" ? bootId !== undefined && bootId !== host.bootId : match === "other";
 }
 
 /** The service that runs k0s: k0scontroller if both services are installed. */

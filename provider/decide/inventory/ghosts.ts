@@ -10,7 +10,7 @@ import { majority } from "../../model/membership/majority";
 import { isNodeOfMember } from "../../model/membership/node-identity";
 import { areInSameStack, stackOfOwner } from "../../model/program/owner";
 import { countVoters } from "../plans/plan-common";
-import { livenessOf } from "../dead-nodes/dead-nodes";
+import { statusOf } from "../dead-nodes/dead-nodes";
 import { recordedControllers } from "../identity/recorded-nodes";
 import type { StoredNode } from "./stored-nodes";
 
@@ -23,7 +23,7 @@ export function listGhosts(cluster: ClusterFacts, owner: string, stored: readonl
         .filter(({ health }) => health === "unhealthy")
         .map((member) => toGhost(member, cluster, owner))
         .filter(({ member, node }) => {
-            const isDead = livenessOf(node, cluster).livenessState === "dead";
+            const isDead = statusOf(node, cluster).livenessState === "dead";
             const isManaged = hasResource(member, cluster, owner, stored);
             return findGhostReason(member, cluster, { isDead, isManaged }) === ORPHANED;
         });

@@ -6,7 +6,6 @@
  * the first controller's "marker", the ownership file /etc/pulumi-mke/node.json. Once the cluster exists, the marker
  * names the cluster, and the ticket is spent.
  */
-import { isSameMachine } from "../../model/addresses";
 import { findTicketMarker } from "../../model/membership/bootstrap";
 import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
@@ -16,7 +15,7 @@ import { networkRangesOf } from "../../model/settings/values";
 import { parseOwner } from "../../model/program/owner";
 import { refuseAddressFamily, withApiAddress } from "../host/address-family";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
-import { ownershipMarkerOf } from "../identity/identity";
+import { ownershipMarkerOf, mayBeSameHost } from "../identity/identity";
 import { hasK0sData, k0sUnitOf } from "../identity/scenario";
 import { findClonedHosts, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
 import { refuseIfK0sctlLocked } from "../plans/guards";
@@ -147,10 +146,8 @@ function hasEtcdEverStarted({ data }: HostFacts): boolean {
     return data.etcdDatabase && data.etcdIds !== undefined;
 }
 
-/** Clones share a machine ID, so `isSameMachine` compares the addresses too. */
 function isSameHost(host: SurveyedHost, first: SurveyedHost): boolean {
-    if (!isReachable(host) || !isReachable(first)) return false;
-    return host.machineId === first.machineId && isSameMachine(host, first);
+    return isReachable(host) && isReachable(first) && mayBeSameHost(host, first);
 }
 
 function bootstrapBlockersOn(host: SurveyedHost): string[] {

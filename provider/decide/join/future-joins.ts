@@ -14,6 +14,8 @@ import { nodeNameOf, controllerObjectName, selectPeerAddress } from "../host/nam
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { futureCgroupV1Problems } from "../host/worker-config";
 import { type Refusal, refuse } from "../plans/refusal";
+import { compareMachineIds } from "../../model/membership/machine-id";
+import { mayBeSameHost } from "../identity/identity";
 
 /** A blank host and the node that it is to become. */
 export interface FutureNode {
@@ -50,8 +52,10 @@ function refuseHostProblems({ host, inputs }: FutureNode, problems: readonly str
 /** Refuses each host that has the machine ID of a different machine earlier in the list, as after cloning a disk. */
 export function findClonedHosts(hosts: readonly HostFacts[]): JoinRefusals {
     return hosts.flatMap((host, index) => {
-        const sameIdHost = hosts.slice(0, index).find((other) => other.machineId === host.machineId);
-        const isClone = host.machineId !== "" && sameIdHost !== undefined && !isSameMachine(sameIdHost, host);
+        const sameIdHost = hosts
+            .slice(0, index)
+            .find((other) => compareMachineIds(other.machineId, host.machineId) === "same");
+        const isClone = sameIdHost !== undefined && !isSameMachine(sameIdHost, host);
         return isClone ? [[host.address, duplicateMachineIdRefusal(sameIdHost.address)] as const] : [];
     });
 }
@@ -132,7 +136,7 @@ function refuseDuplicateAddress(node: FutureNode, earlierNodes: readonly FutureN
     const isAddressCertain = inputs.role !== "worker" || inputs.privateAddress !== undefined;
     const conflictingNode = earlierNodes.find(
         (earlierNode) =>
-            (earlierNode.host.machineId === host.machineId && isSameMachine(earlierNode.host, host)) ||
+            mayBeSameHost(earlierNode.host, host) ||
             (isAddressCertain && haveCommonAddress([addressOfNode(earlierNode)], [peer.address])),
     );
     if (conflictingNode === undefined) return undefined;

@@ -38,7 +38,7 @@ import { isWipedMember, rebuildAdvice } from "../dead-nodes/wiped-nodes";
 import { manualLeaveAdvice } from "./leave-advice";
 import { UNFINISHED_JOIN_ADVICE, mayAdd } from "../etcd/quorum";
 import { type Refusal, refuse } from "../plans/refusal";
-import { isExactNodeOf, findNodeOfHost } from "../identity/scenario";
+import { isExactNodeOf, findNodeOfHost, hasEarlierKubelet } from "../identity/scenario";
 import { isEtcdUnresponsive } from "../etcd/unresponsive-etcd";
 import {
     type AddOutline,
@@ -128,11 +128,11 @@ function refuseConflicts(situation: ReachableSituation, { steps, undo }: AddOutl
     return refuseFailedHostChecks(situation, undo) ?? refuseReadyNodeOfOtherMachine(situation);
 }
 
-/** Refuses if a Ready Node has this host's address but another machine ID. */
+/** Refuses if a Ready Node has this host's address but its kubelet runs elsewhere. */
 function refuseReadyNodeOfOtherMachine({ host, cluster, nodeName }: ReachableSituation): Refusal | undefined {
     const node = findNodeOfHost(host, cluster, nodeName);
-    if (node?.ready !== true || node.machineId === host.machineId) return undefined;
-    const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId}`];
+    if (node?.ready !== true || !hasEarlierKubelet(host, node)) return undefined;
+    const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId || "without an ID"}`];
     // If that Node's kubelet is gone, the Node turns NotReady within a minute.
     return { ...refuse(`the name ${nodeName} is taken`, evidence, "name-taken"), shouldRecheck: true };
 }

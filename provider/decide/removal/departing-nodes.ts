@@ -15,6 +15,7 @@ import { listUnneededForJoin } from "../dead-nodes/wiped-nodes";
 import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "../health/cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /**
  * Selects the departing nodes among `nodes`. `owner` identifies the calling resource, and only nodes of the same stack
@@ -33,10 +34,10 @@ export function selectDepartingNodes(
     const stackNodes = nodes.filter((node) => stackOfOwner(node.owner) === stack);
     const declaredIndex = new DeclaredNodeIndex(stackNodes.length > 0 ? declaredNodes : []);
     return stackNodes.filter((node) => {
-        const { host, peerAddress = host, machineId = "" } = node;
+        const { host, peerAddress = host, machineId } = node;
         const { disposition, resource } = declaredIndex.match(kind, node);
         // The worker's resource now has a different machine, possibly at the same address.
-        if (kind === "worker" && machineId !== "" && (resource?.machineId ?? machineId) !== machineId) return true;
+        if (kind === "worker" && compareMachineIds(resource?.machineId, machineId) === "other") return true;
         if (disposition !== "dropped" && disposition !== "unknown") return disposition === "replaced";
         // A node without a standing was released from the state, so no run deletes it.
         const standing = standings?.get(node.owner) ?? (standings && !includesReleased ? "released" : "departing");

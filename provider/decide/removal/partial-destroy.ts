@@ -12,7 +12,8 @@ import { findSpared, findUnresolvedExclusion } from "../../model/program/selecti
 import type { StoredResource } from "../../model/program/stack-state";
 import { recordedControllers, recordedWorkers, type RecordedNode } from "../identity/recorded-nodes";
 import { type DepartingNode, parseLifecycle } from "../../model/program/intent";
-import { asString, type RawObject } from "../../model/raw-object";
+import { asString, type RawObject, asNonEmptyString } from "../../model/raw-object";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 export interface CommandFacts {
     readonly command: PulumiCommand;
@@ -131,8 +132,12 @@ function findMemberOutside(
 /** The working Nodes that would keep the last controller. With a join token, the same run may terminate their machines. */
 function findNodesOutside(stored: readonly RawObject[], { nodes }: ClusterFacts): NodeObject[] {
     if (stored.some(({ tokenId }) => tokenId !== undefined)) return [];
-    const known = new Set(stored.flatMap(({ nodeName, machineId }) => [nodeName, machineId]));
-    return nodes.filter(({ ready, name, machineId }) => ready && !known.has(name) && !known.has(machineId));
+    const names = new Set(stored.map(({ nodeName }) => nodeName));
+    const ids = stored.map(({ machineId }) => asNonEmptyString(machineId));
+    return nodes.filter(
+        ({ ready, name, machineId }) =>
+            ready && !names.has(name) && !ids.some((id) => compareMachineIds(id, machineId) === "same"),
+    );
 }
 
 /** A control plane component permits it only with `onDestroy: "reset"`. A standalone controller is assumed to permit it. */

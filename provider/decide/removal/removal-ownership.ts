@@ -6,6 +6,8 @@ import { isOtherMachine, type RecordedOwnership, ownershipMarkerOf } from "../id
 import { ownershipAnnotationsOf } from "../plans/plan-common";
 import type { SkipDeletePlan, RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
+import { compareMachineIds } from "../../model/membership/machine-id";
+import { asNonEmptyString } from "../../model/raw-object";
 
 /**
  * Keeps a delete from erasing a node that now belongs to another resource (safety.md 6). Returns undefined if the
@@ -68,7 +70,13 @@ export function mayBeClaimed(
     const others = resources.map(({ outputs }) => outputs).filter(({ token }) => token !== node["token"]);
     const hosts = new Set(others.map(({ host }) => host));
     const hasNewHost = declared.some(({ host }) => host === undefined || !hosts.has(host));
-    return hasNewHost || others.some(({ machineId }) => machineId === node["machineId"]);
+    return (
+        hasNewHost ||
+        others.some(
+            ({ machineId }) =>
+                compareMachineIds(asNonEmptyString(machineId), asNonEmptyString(node["machineId"])) !== "other",
+        )
+    );
 }
 
 /** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */

@@ -11,6 +11,7 @@ import { controllerObjectName } from "../host/names";
 import type { RemovalSituation, ReachableSituation } from "../plans/plan-types";
 import { isNodeOf } from "../identity/scenario";
 import { isOnOtherMachine } from "../../model/membership/node-identity";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
 export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & ReachableSituation {
@@ -27,13 +28,14 @@ export function removalTargetAddresses({ host, peerAddress, state }: RemovalSitu
  * there are no machine IDs to compare, the role and an address must match.
  */
 export function findTargetNode(situation: RemovalSituation): NodeObject | undefined {
-    const { host, state, cluster, nodeName } = situation;
+    const { state, cluster, nodeName } = situation;
     const node = findNodeByName(cluster.nodes, nodeName);
     if (node === undefined) return undefined;
     if (canReachOriginalHost(situation) && isNodeOf(situation.host, node)) return node;
-    if (node.machineId !== "" && node.machineId === state?.machineId) return node;
-    const isMachineIdUnknown = node.machineId === "" || (host === undefined && state?.machineId === undefined);
-    if (!isMachineIdUnknown || isOnOtherMachine(node, state)) return undefined;
+    if (compareMachineIds(node.machineId, state?.machineId) === "same") return node;
+    const isOnOtherHost =
+        canReachOriginalHost(situation) && compareMachineIds(node.machineId, situation.host.machineId) === "other";
+    if (isOnOtherHost || isOnOtherMachine(node, state)) return undefined;
     return haveCommonAddress(node.addresses, removalTargetAddresses(situation)) ? node : undefined;
 }
 

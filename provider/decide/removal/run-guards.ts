@@ -36,6 +36,7 @@ import { type Refusal, refuse } from "../plans/refusal";
 import { allowForTerminations } from "./remaining-nodes";
 import { nodesThatCount } from "../health/other-nodes";
 import { permitsDestroy } from "./partial-destroy";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
@@ -140,8 +141,9 @@ function refuseListedHost({ node, declaredNodes, successor, isDeletedFirst }: No
  */
 function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: DepartingNode): boolean {
     const hasAddress = host !== undefined && haveCommonAddress([host], [node.host, node.peerAddress ?? node.host]);
-    if (machineId === undefined || node.machineId === undefined) return hasAddress;
-    return machineId === node.machineId && (hasAddress || progress !== "joined");
+    const match = compareMachineIds(machineId, node.machineId);
+    if (match === "unknown") return hasAddress;
+    return match === "same" && (hasAddress || progress !== "joined");
 }
 
 /**

@@ -28,7 +28,6 @@ import { podNetworkDrift } from "../host/pod-network";
 import { processDrift } from "../host/processes";
 import { ghostDrift } from "../inventory/ghosts";
 import { explainRetiredServer, listSettingsToLoad } from "../settings/workers";
-import { isBrieflyNotReady } from "../health/cluster-health";
 import type { VerdictReport } from "../etcd/etcd-verdict";
 import { isOtherMachine, ownershipMarkerOf } from "../identity/identity";
 import { refuseMovedController } from "../etcd/moved-controller";
@@ -63,6 +62,7 @@ import {
     NO_REPAIR,
 } from "./repair-plan";
 import { usesRemovedController } from "../api-access/stranded-workers";
+import { isBrieflyNotReady } from "../dead-nodes/liveness";
 
 export type { Repair, RepairSituation } from "./repair-plan";
 
@@ -269,7 +269,7 @@ function serviceDrift(host: HostFacts): string {
 
 function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): string[] {
     const node = findNodeOfHost(host, cluster, nodeName);
-    if (node === undefined || isBrieflyNotReady(node, cluster.now)) return [];
+    if (node === undefined || isBrieflyNotReady(node, cluster)) return [];
     // With the input `waitFor: "registered"`, the user accepts a Node that is NotReady for lack of a CNI plugin.
     return waitFor === "registered" && awaitsNetwork(node) ? [] : [describeNotReady(node)];
 }

@@ -15,6 +15,7 @@ import {
 import { repairRowFor } from "../tables/repair-table";
 import { classifyHostScenario, findNodeOfHost } from "../identity/scenario";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 const MACHINE_ID_DRIFT = "the host's machine ID differs from the one in state";
 
@@ -23,7 +24,7 @@ export function planNewMachineId({ host, cluster, nodeName }: RepairSituation): 
     if (host.formerMachineId === undefined) return NO_REPAIR;
     const node = findNodeOfHost(host, cluster, nodeName);
     const drift = [otherDrift("the host has a new machine ID, but is the same machine")];
-    const needsRestart = node !== undefined && node.machineId !== host.machineId;
+    const needsRestart = node !== undefined && compareMachineIds(node.machineId, host.machineId) !== "same";
     return { ...NO_REPAIR, drift, action: "adopt", ...(needsRestart && { loadsSettings: true }) };
 }
 

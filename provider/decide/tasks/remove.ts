@@ -9,7 +9,7 @@ import { planClusterDestroy } from "../removal/last-controller";
 import { type SkipDeletePlan, planRemove, type RemovePlan } from "../plans/plan";
 import { blocksJoin } from "../dead-nodes/predecessors";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
-import { isErasedHostOf, livenessOf, findNodeAndMember } from "../dead-nodes/dead-nodes";
+import { isErasedHostOf, findNodeAndMember, statusOf } from "../dead-nodes/dead-nodes";
 import { isController, isOtherMachine } from "../identity/identity";
 import { type Facts, toMatrixSituation, decideWithGuards, type Plan, type Situation } from "./facts";
 import { findRunningNodeAt } from "../removal/reused-address";
@@ -100,7 +100,7 @@ export function decideRemovalIfDead(observed: Facts, deadNode: DepartingNode): R
     const facts = withoutWorkerAtAddress(observed, deadNode);
     if (respondsToSsh(facts, deadNode))
         return skip(`${deadNode.host} responds to SSH, so its successor does not remove it`);
-    const { livenessState, why } = livenessOf(deadNode, facts.cluster);
+    const { livenessState, why } = statusOf(deadNode, facts.cluster);
     if (livenessState === "dead") return decideRemoveFromCluster(facts, deadNode.isGhost);
     return {
         // "living-node" is the runbook section.

@@ -28,7 +28,7 @@ import type { RolloutSituation } from "../rollout/rollout-blockers";
 import { departingControllers, exemptDeparting } from "../removal/departing-nodes";
 import { isOtherMachine } from "../identity/identity";
 import { findNodeOfHost } from "../identity/scenario";
-import { awaitBriefOutage } from "../health/brief-outage";
+import { awaitReadyNode } from "../health/brief-outage";
 import { mayReclaim } from "../identity/moved-node";
 import { decideAdd, refuseUnreachableHost } from "./add";
 import { computeChanges, type InputChanges, listKeptDropIns } from "./changes";
@@ -252,7 +252,7 @@ function planUpdateInPlace(
     const recheck = rollback ? { shouldRecheck: false } : recheckOf(repair);
     // What must work after the turn is measured before it, and only on a Ready Node.
     const node = turnPlan.isVoluntary ? findNodeOfHost(host, facts.cluster, facts.nodeName) : undefined;
-    const outage = node && awaitBriefOutage({ host, node, member: undefined }, facts.cluster);
+    const outage = awaitReadyNode({ host, node }, facts.cluster);
     const warnings = turnPlan.warnings.concat(wayBack?.kind === "refuse" ? `no rollback: ${wayBack.what}` : []);
     return { kind: "update-in-place", ...update, ...turnPlan, warnings, drift: repair.drift, ...recheck, ...outage };
 }

@@ -34,6 +34,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { isControllerNode } from "../../model/membership/node-identity";
 import { haveCommonAddress } from "../../model/addresses";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 /**
  * Returns the successors of `context.node`, and the kind of its delete:
@@ -123,7 +124,8 @@ function matchesOwner({ owner, formerOwner = owner }: Successor, name: string | 
 export function findNodeOfResource(resource: Successor, nodes: readonly NodeObject[]): NodeObject | undefined {
     return nodes.find(
         ({ annotations, machineId }) =>
-            matchesOwner(resource, annotations[OWNER_ANNOTATION]) && (resource.machineId ?? machineId) === machineId,
+            matchesOwner(resource, annotations[OWNER_ANNOTATION]) &&
+            compareMachineIds(resource.machineId, machineId) !== "other",
     );
 }
 

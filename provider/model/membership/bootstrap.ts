@@ -7,6 +7,7 @@
  * (`/etc/pulumi-mke/node.json`). c1 bootstraps only if the two copies match (safety.md 27).
  */
 import type { HostFacts, HostMarker } from "../host";
+import { compareMachineIds } from "./machine-id";
 
 /** The Bootstrap resource's ID if the cluster already existed. This ID permits no bootstrap. */
 export const NO_TICKET = "existing-cluster";
@@ -25,5 +26,7 @@ export interface BootstrapTicket {
  * another machine's ID is ignored, because it came from a cloned disk.
  */
 export function findTicketMarker({ marker, machineId }: HostFacts): HostMarker | undefined {
-    return marker?.clusterId === NO_CLUSTER_YET && marker.machineId === machineId ? marker : undefined;
+    return marker?.clusterId === NO_CLUSTER_YET && compareMachineIds(marker.machineId, machineId) !== "other"
+        ? marker
+        : undefined;
 }

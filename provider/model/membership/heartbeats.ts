@@ -16,8 +16,12 @@ export type HeartbeatFacts = Pick<ClusterFacts, "nodes" | "etcdMembers" | "heart
  * Lease in `kube-node-lease`. The controller's k0s process renews one Lease, and its kubelet, if any, renews another.
  */
 export function heartbeatAge(member: MemberIdentity, facts: HeartbeatFacts): number {
+    return facts.now - lastHeartbeatOf(member, facts);
+}
+
+export function lastHeartbeatOf(member: MemberIdentity, facts: HeartbeatFacts): number {
     // `heartbeats` maps Lease names to renewal times. A missing Lease counts as last renewed in 1970.
-    return facts.now - Math.max(...heartbeatLeasesOf(member, facts).map((lease) => facts.heartbeats[lease] ?? 0));
+    return Math.max(...heartbeatLeasesOf(member, facts).map((lease) => facts.heartbeats[lease] ?? 0));
 }
 
 /** The names of the Leases that the controller of this etcd member may renew. */

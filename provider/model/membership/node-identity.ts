@@ -6,6 +6,7 @@
 import { haveCommonAddress } from "../addresses";
 import type { ClusterFacts, Member, NodeObject } from "../cluster";
 import { areInSameStack } from "../program/owner";
+import { compareMachineIds, hasMachineId } from "./machine-id";
 
 /** The resource that owns a Node (safety.md 6): organisation/project/stack/name. */
 export const OWNER_ANNOTATION = "pulumi-mke/owner";
@@ -23,8 +24,8 @@ const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
 /** The machine that had this Node before another machine's kubelet inherited it. */
 export function formerMachineOf({ annotations, machineId }: NodeObject): string | undefined {
-    const recordedId = annotations[MACHINE_ANNOTATION] ?? "";
-    return recordedId === "" || machineId === "" || recordedId === machineId ? undefined : recordedId;
+    const recordedId = annotations[MACHINE_ANNOTATION];
+    return compareMachineIds(recordedId, machineId) === "other" ? recordedId : undefined;
 }
 
 /** An inherited Node belongs to no resource, like a host with the marker of a cloned disk. */
@@ -69,9 +70,9 @@ export interface RecordedMachine {
 
 /** True if the Node is not on the recorded machine: by machine ID or, if none is recorded, by role. */
 export function isOnOtherMachine(node: NodeObject, { machineId, memberId }: RecordedMachine = {}): boolean {
-    if (node.machineId === "") return false;
-    if (machineId !== undefined) return node.machineId !== machineId;
-    return memberId !== undefined && !hasControllerKubelet(node);
+    const match = compareMachineIds(node.machineId, machineId);
+    if (match !== "unknown") return match === "other";
+    return hasMachineId(node.machineId) && memberId !== undefined && !hasControllerKubelet(node);
 }
 
 /** Whether the Node's owner is in the same stack as `owner`. */

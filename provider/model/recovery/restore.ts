@@ -1,5 +1,6 @@
 import type { HostFacts } from "../host";
 import type { StoredFile } from "./backups";
+import { compareMachineIds } from "../membership/machine-id";
 
 /**
  * A host's marker file (`/etc/pulumi-mke/node.json`) normally names the resource that owns it. During a restore it has
@@ -82,5 +83,9 @@ export interface BackedUpMember {
 
 /** True for a controller that `pulumi-mke restore` has set up for this cluster, and that no resource owns yet. */
 export function isRestoredController({ marker, machineId }: HostFacts, clusterId: string): boolean {
-    return marker?.owner === RESTORED_OWNER && marker.machineId === machineId && marker.clusterId === clusterId;
+    return (
+        marker?.owner === RESTORED_OWNER &&
+        compareMachineIds(marker.machineId, machineId) !== "other" &&
+        marker.clusterId === clusterId
+    );
 }

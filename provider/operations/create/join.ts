@@ -21,7 +21,7 @@ import { refuseWhileCloudInitRuns } from "../../decide/join/cloud-init";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { removeUnreachableAdvice, findDownPredecessors } from "../../decide/dead-nodes/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
-import { livenessOf } from "../../decide/dead-nodes/dead-nodes";
+import { statusOf } from "../../decide/dead-nodes/dead-nodes";
 import { unknownTokenWarning } from "../../decide/join/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
@@ -189,7 +189,7 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
         // how to permit that predecessor's removal.
         const deadPredecessors = downPredecessors
             .map(({ node }) => node)
-            .filter((node) => livenessOf(node, facts.cluster).livenessState === "dead");
+            .filter((node) => statusOf(node, facts.cluster).livenessState === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
         if (!isBlocked || isForDeadNode || deadPredecessors.length === 0) throw error;
         const advice = [error.details.advice, removeUnreachableAdvice(deadPredecessors, replacementContext)];

@@ -22,6 +22,7 @@ import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import type { ManagedNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { ReconcileRound } from "../reconcile/task";
+import { keepsMachineId } from "../../model/membership/machine-id";
 
 type ClusterAccess = Pick<PrefetchOperation, "cluster" | "clusterFacts">;
 
@@ -76,7 +77,10 @@ export class Prefetch {
      */
     binaryPathFor({ inputs, hostFacts }: Pick<HostContext, "inputs" | "hostFacts">): string | undefined {
         const file = this.filesOf(inputs).binary;
-        const isStillValid = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
+        const isStillValid =
+            file !== undefined &&
+            keepsMachineId(file.machineId, hostFacts.machineId) &&
+            isDeepStrictEqual(file.k0s, inputs.k0s);
         return isStillValid ? file.path : undefined;
     }
 

@@ -20,7 +20,6 @@ import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { withoutNodes } from "../../decide/dead-nodes/predecessors";
 import { isRefusal, type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { clusterAfterRemoval, successorOnResetHost } from "../../decide/join/reuse-host";
-import { mayBeServing } from "../../decide/health/brief-outage";
 import { isMachineOfNode, isOtherMachine } from "../../decide/identity/identity";
 import { type AddPlanWithHost, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import type { Facts } from "../../decide/tasks/facts";
@@ -57,6 +56,7 @@ import { isUnreachable, probeBriefly } from "../reconcile/target";
 import { shouldAwaitReplacement } from "../../decide/workloads/baseline";
 import { listEvictablePods } from "../../stages/workloads/evidence";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
+import { mayBeServing } from "../../decide/dead-nodes/dead-nodes";
 
 /**
  * True if the cluster reports the node as in service. Also true if the cluster is unreachable; the removal reports that

@@ -13,7 +13,6 @@ import {
 } from "../../decide/inventory/abandoned-joins";
 import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { mayBeServing } from "../../decide/health/brief-outage";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
@@ -24,6 +23,7 @@ import { stackLog } from "../reconcile/stored-outputs";
 import { logOf } from "../reconcile/target";
 import { removeAbandonedJoin } from "./remove-abandoned";
 import { listKnownJoins, readUnstoredJoins, type RemovalFailure, type UnstoredJoins } from "./unstored-joins";
+import { mayBeServing } from "../../decide/dead-nodes/dead-nodes";
 
 /** How long a run waits for the program to declare a node after all, for example behind an `await`. */
 const PROGRAM_SECONDS = 30;

@@ -8,8 +8,7 @@ import { ConnectionError, TimeoutError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
 import { failFastIfHostLost } from "../../cluster/lost-hosts";
-import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
-import { livenessOf, findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, statusOf } from "../../decide/dead-nodes/dead-nodes";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { KnownNode } from "../../model/outputs";
@@ -133,9 +132,8 @@ function classifyUnreachableNode(
     action: Action,
     cluster: ClusterFacts,
 ): "dead" | "dying" | "wait" {
-    const { node, member } = findNodeAndMember(storedNode, cluster);
     if (!hasNodeOrMember(storedNode, cluster)) return action === "remove" ? "dead" : "wait";
-    if (livenessOf(storedNode, cluster).livenessState === "dead") return "dead";
-    const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";
+    const { livenessState, isUp } = statusOf(storedNode, cluster);
+    if (livenessState === "dead") return "dead";
     return isUp ? "wait" : "dying";
 }

@@ -17,10 +17,10 @@ import { validDependentInputs } from "./dependents";
 import { expectedPaths } from "./layout";
 import { tryConnectAndProbe } from "./other-hosts";
 import type { Session } from "./session";
-import { openTarget, probeBriefly } from "./target";
+import { PROBE_SECONDS, probeErasedHost } from "./probe-erased";
+import { openTarget } from "./target";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
-/** A short timeout is safe, because nothing is concluded from a host that does not respond. */
-const PROBE_SECONDS = 5;
 const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, perHostMs: 10_000 };
 
 /**
@@ -48,11 +48,8 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
         .filter(({ health }) => health === "healthy")
         .flatMap(({ peerHosts }) => peerHosts);
     const probes = inputs.cluster.controllers
-        .filter(
-            ({ host }) =>
-                !haveCommonAddress([host], [inputs.host, ...healthyAddresses]) && !run.unresponsiveHosts.has(host),
-        )
-        .map(({ host, connection }) => bestEffort(probeBriefly(openHost(host, connection), inputs, PROBE_SECONDS)));
+        .filter(({ host }) => !haveCommonAddress([host], [inputs.host, ...healthyAddresses]))
+        .map(({ host, connection }) => probeErasedHost(run, openHost(host, connection), inputs));
     const hosts = await Promise.all(probes);
     return unhealthyMembers
         .filter((member) => hosts.some((host) => host && isErasedHostOf(member, host)))
@@ -117,7 +114,7 @@ async function readWorkerApiServer(state: NodeOutputs, deadline: Deadline): Prom
     const worker = { inputs: inputsFromOutputs(state), state };
     const host = openTarget(worker);
     const facts = await host.probe(expectedPaths(worker), deadline);
-    const url = facts.machineId === state.machineId ? apiServerInUse(facts) : undefined;
+    const url = compareMachineIds(facts.machineId, state.machineId) === "other" ? undefined : apiServerInUse(facts);
     if (url === undefined) return undefined;
     const [addresses] = Object.values(await resolveServers(host, [url], deadline));
     return { url, ...omitUndefined({ addresses }) };

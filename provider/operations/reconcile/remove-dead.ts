@@ -8,7 +8,7 @@ import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { listRemovableGhosts } from "../../decide/inventory/ghosts";
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { ReplacementContext } from "../../decide/dead-nodes/predecessors";
-import { findNodeAndMember, livenessOf } from "../../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, statusOf } from "../../decide/dead-nodes/dead-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";
@@ -76,7 +76,7 @@ export async function replacesRemovedDeadNode(
     const hasPermission = mayRemoveUnreachable || removeUnreachableHosts.length > 0;
     if (!hasPermission || cluster.nodes.every(({ ready }) => ready)) return false;
     // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
-    if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
+    if (replaced.some(({ node }) => statusOf(node, cluster).livenessState === "dead")) return true;
     if (kind === "worker") return false;
     // An annotation in the cluster lists the removed controllers. An entry has a machine ID only if the host responded
     // during the removal, so an entry without the ID indicates a dead controller.

@@ -1,5 +1,4 @@
 /** Finds the wiped nodes (decide/dead-nodes/wiped-nodes.ts). Probes only the hosts of nodes that are down. */
-import { bestEffort } from "../../basics/best-effort";
 import { isErasedHostAt } from "../../decide/dead-nodes/dead-nodes";
 import { isErased } from "../../decide/dead-nodes/predecessors";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
@@ -12,10 +11,8 @@ import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { siblingInputs } from "./recorded-controller";
 import { stackLog } from "./stored-outputs";
-import { openTarget, probeBriefly } from "./target";
-
-/** A short timeout is safe, because nothing is concluded from a host that does not respond. */
-const PROBE_SECONDS = 5;
+import { probeErasedHost } from "./probe-erased";
+import { openTarget } from "./target";
 
 /** The node whose operation needs the result. */
 interface Caller {
@@ -70,7 +67,6 @@ async function isWiped(
     { host, peerAddress = host }: RecordedNode,
     stored: NodeOutputs | undefined,
 ): Promise<boolean> {
-    if (run.unresponsiveHosts.has(stored?.host ?? host)) return false;
     const inputs = stored === undefined ? siblingInputs(run, own, clusterId, { host }) : inputsFromOutputs(stored);
     // A program that pins host keys gets no unverified connection.
     const lacksPin = own.connection.hostKey !== undefined && inputs.connection.hostKey === undefined;
@@ -78,6 +74,6 @@ async function isWiped(
     if (needsKey && stored === undefined) return false;
     // A reinstalled machine has a new host key.
     const target = openTarget({ inputs, state: needsKey ? { hostKey: stored?.hostKey } : {} });
-    const facts = await bestEffort(probeBriefly(target, inputs, PROBE_SECONDS));
+    const facts = await probeErasedHost(run, target, inputs);
     return facts !== undefined && isErasedHostAt([peerAddress], facts);
 }

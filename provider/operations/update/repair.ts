@@ -18,7 +18,7 @@ import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
 import type { RebuildRemoval } from "../../decide/removal/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
 import { listPendingSettings } from "../../decide/settings/workers";
-import { findNodeAndMember, livenessOf } from "../../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, statusOf } from "../../decide/dead-nodes/dead-nodes";
 import { isOtherMachine } from "../../decide/identity/identity";
 import type { InputChanges, UpdateWork } from "../../decide/tasks/changes";
 import { type Facts, isHostSilent, type Plan } from "../../decide/tasks/facts";
@@ -205,7 +205,7 @@ export function canUpdateWithoutHost(
     if (!hasStartedChanges && defersOnlyItself(facts, work === "repair")) return true;
     // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user
     // permits removing. Failing that node's update would stop Pulumi before it repairs the other nodes.
-    return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";
+    return mayRemoveDead(facts.inputs) && statusOf(facts.state, facts.cluster).livenessState === "dead";
 }
 
 /**

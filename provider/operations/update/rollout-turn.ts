@@ -18,7 +18,7 @@ import { isNodeWorking } from "../../decide/repair/repair-plan";
 import { findTurnObstacles, type RefusedObstacle } from "../../decide/health/obstacles";
 import { describeRolloutStop, findNodesToVerify } from "../../decide/rollout/rollout-blockers";
 import { abandonedUpgradeDrift } from "../../decide/upgrade/abandoned-upgrade";
-import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/health/cluster-health";
+import { collectAdvice } from "../../decide/health/cluster-health";
 import { unavailableLimitFor } from "../../decide/rollout/pool";
 import { isHealthyBaseline } from "../../decide/health/system-pods";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
@@ -44,6 +44,7 @@ import { isConnectionLost } from "../reconcile/retry-policy";
 import type { ReconcileRound } from "../reconcile/task";
 import { announcedImpact, postponedWarning } from "../../decide/rollout/update-impact";
 import { permits } from "../../model/rollout/impact";
+import { NOT_READY_GRACE_MS } from "../../decide/dead-nodes/liveness";
 
 /** API servers can fail their health check briefly after another controller's restart. */
 const API_RECOVERY_SECONDS = 10;

@@ -14,6 +14,7 @@ import { konnectivityWarning, kubeProxyWarning } from "../../decide/api-access/l
 import type { ControlPlaneAccess } from "../../model/checks/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT, describeClosedPaths } from "./check-reachability";
+import { isNodeOnHost } from "../../model/membership/machine-id";
 
 /**
  * Before a join, warns if konnectivity (the tunnel from the API servers to the nodes) may not work. Problems are only
@@ -57,7 +58,7 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
     const hasDirectAgentTraffic =
         kind === "controller" &&
         nodeLocal &&
-        clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helperController.machineId);
+        clusterFacts.nodes.some((node) => isNodeOnHost(node, clusterFacts.helperController));
     const inbound = hasDirectAgentTraffic
         ? [{ from: cluster.helperController, to: peerAddress, port, expectsListener: false }]
         : [];

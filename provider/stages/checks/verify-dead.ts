@@ -1,7 +1,7 @@
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { livenessOf, findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, statusOf } from "../../decide/dead-nodes/dead-nodes";
 import type { ClusterFacts } from "../../model/cluster";
 import type { KnownNode } from "../../model/outputs";
 import type { Operation } from "../operation";
@@ -29,7 +29,7 @@ export async function verifyDead(
 
 /** The part of `verifyDead` that opens no connection. It is repeated immediately before the etcd member is removed. */
 export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: KnownNode, facts: ClusterFacts): void {
-    const { livenessState, why } = livenessOf(identity, facts);
+    const { livenessState, why } = statusOf(identity, facts);
     if (livenessState !== "dead") throw notDeadError(inputs.host, why);
 }
 

@@ -44,6 +44,7 @@ import { observeTrial, type TrialScope } from "./observe-trial";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 import { checkWrites } from "./writes";
 import { settingsOf } from "../../decide/host/applied-inputs";
+import { isNodeOnHost } from "../../model/membership/machine-id";
 
 const STAGE = "verifying the cluster";
 /** The following are milliseconds. A new leader applies its manifests, and their pods are replaced, within this time. */
@@ -177,7 +178,7 @@ async function selectScope(operation: Operation & { readonly target?: HostView |
     const sources = new Map<string, HostView>();
     for (const node of nodes.filter(({ ready }) => ready)) {
         if (sources.size === MAX_SOURCE_HOSTS) break;
-        const worker = workers.find(({ hostFacts }) => hostFacts.machineId === node.machineId);
+        const worker = workers.find(({ hostFacts }) => isNodeOnHost(node, hostFacts));
         const host = node.name === nodeName ? target : (worker?.target ?? findSourceHost(operation, node));
         if (host !== undefined) sources.set(node.name, host);
     }

@@ -7,6 +7,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 import { action, loggedStage } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 const STAGE = "deleting the Node";
 const KEEP_STAGE = "keeping the Node for its volumes";
@@ -65,7 +66,7 @@ export const deleteStaleNode = action(
 function findStaleNode({ clusterFacts, hostFacts, nodeName }: HostOperation): NodeObject | undefined {
     const node = findNodeByName(clusterFacts.nodes, nodeName);
     if (node === undefined) return undefined;
-    const isOfOtherMachine = node.machineId !== "" && node.machineId !== hostFacts.machineId;
+    const isOfOtherMachine = compareMachineIds(node.machineId, hostFacts.machineId) === "other";
     if (!isOfOtherMachine || !haveCommonAddress(node.addresses, addressesOf(hostFacts))) return undefined;
     return hasHeartbeat(node, clusterFacts) ? undefined : node;
 }

@@ -16,6 +16,7 @@ import { COMMAND_SECONDS } from "../timing";
 import { protectsWorkloads } from "../../decide/workloads/protection";
 import { allowSlowStarts } from "../workloads/slow-starts";
 import { readPodsOfBudgets } from "./drain-forecast";
+import { compareMachineIds } from "../../model/membership/machine-id";
 
 const DRAIN_STAGE = "draining";
 const CORDON_STAGE = "cordoning";
@@ -46,7 +47,7 @@ export const cordonNode = stage(
  */
 function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { machineId }: NodeObject): void {
     const plannedMachineId = findNodeByName(clusterFacts.nodes, nodeName)?.machineId ?? "";
-    if (plannedMachineId === "" || machineId === "" || plannedMachineId === machineId) return;
+    if (compareMachineIds(plannedMachineId, machineId) !== "other") return;
     throw new RefusedError({
         stage: CORDON_STAGE,
         host: inputs.host,

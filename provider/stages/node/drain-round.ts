@@ -1,6 +1,5 @@
 import type { EvictionResult, Kube, PodObject } from "../../adapters/kube";
 import type { PollResult } from "../../basics/deadline";
-import { isBrieflyNotReady } from "../../decide/health/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/health/readiness";
@@ -9,6 +8,8 @@ import type { DrainInputs } from "../../model/inputs";
 import { hasFinished } from "../../model/drains/workloads";
 import { type Outcome, withWarning } from "../stage";
 import { isGone } from "../../decide/workloads/pod-outlook";
+import { isBrieflyNotReady } from "../../decide/dead-nodes/liveness";
+import { readHeartbeatsOf } from "../../cluster/heartbeats";
 
 /**
  * Limits concurrent evictions. Thousands would delay every other request to this API server, including lock renewals.
@@ -122,7 +123,8 @@ export class Drain {
         if (terminating.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
         const isKubeletDown =
-            node === undefined || (!hasWorkingKubelet(node) && !isBrieflyNotReady(node, this.kube.now()));
+            node === undefined ||
+            (!hasWorkingKubelet(node) && !isBrieflyNotReady(node, await readHeartbeatsOf(this.kube, [node])));
         return isKubeletDown ? terminating : [];
     }
 

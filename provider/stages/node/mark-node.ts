@@ -27,6 +27,7 @@ import { COMMAND_SECONDS } from "../timing";
 import { MACHINE_ANNOTATION } from "../../model/membership/node-identity";
 import { reprobe } from "../reprobe";
 import { updateTaints } from "./evict-taint";
+import { isNodeOnHost } from "../../model/membership/machine-id";
 
 const TAINTS_STAGE = "reconciling taints";
 
@@ -102,7 +103,8 @@ export async function replaceJoinTaints(operation: HostOperation, attempts: read
 /** Updates the Node of a join that is rolled back. The Node outlives the reset, but the join's record does not. */
 export async function replaceJoinMetadata(operation: HostOperation): Promise<void> {
     const { clusterFacts, hostFacts, inputs, nodeName } = operation;
-    if (findNodeByName(clusterFacts.nodes, nodeName)?.machineId !== hostFacts.machineId) return;
+    const node = findNodeByName(clusterFacts.nodes, nodeName);
+    if (node === undefined || !isNodeOnHost(node, hostFacts)) return;
     const record = joinRecordOf(hostFacts);
     await replaceJoinTaints(operation, record?.settings ?? []);
     const labels = record?.labels ?? {};

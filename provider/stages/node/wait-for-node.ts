@@ -15,6 +15,8 @@ import { isHealthWaived, type PodWaitOptions } from "./node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "./repair-pod-network";
 import { confirmKubelet, mayHaveStaleStatuses } from "./wait-for-kubelet";
 import { waitForPods } from "./wait-for-pods";
+import { hasMachineId } from "../../model/membership/machine-id";
+import { hasEarlierKubelet } from "../../decide/identity/scenario";
 
 const STAGE = "waiting for the Node";
 const REMAINING_PODS_STAGE = "waiting for the remaining pods";
@@ -154,7 +156,7 @@ function waitForRegistration(
                 return { pendingReason: `Node ${operation.nodeName} is not registered` };
             }
             // The Node may still describe an earlier machine, until the new kubelet updates it.
-            if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
+            if (hasMachineId(node.machineId) && hasEarlierKubelet(operation.hostFacts, node)) {
                 return { pendingReason: `Node ${node.name} still belongs to machine ${node.machineId}` };
             }
             return checkRegisteredNode(node);

@@ -6,12 +6,13 @@ import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
-import { isBrieflyNotReady } from "../../decide/health/cluster-health";
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { requireNoRivals } from "./rival-volumes";
+import { isBrieflyNotReady } from "../../decide/dead-nodes/liveness";
+import { readHeartbeatsOf } from "../../cluster/heartbeats";
 
 /** The limit for a step that reads a whole volume. SSH's keepalives detect a dead host much earlier. */
 export const VOLUME_SECONDS = 48 * 3600;
@@ -41,12 +42,12 @@ export async function readSteadyNodes(operation: Operation, target?: string): Pr
     const { kube } = operation.cluster;
     const deadline = Deadline.after(FLAP_MS);
     const isAwaited = (name: string): boolean => (target === undefined ? name !== operation.nodeName : name === target);
-    const mayFlap = (node: NodeObject): boolean =>
-        isAwaited(node.name) && !node.ready && isBrieflyNotReady(node, kube.now());
     // `waitFor` would turn an API error, which the callers retry for much longer, into a timeout.
     for (;;) {
         const nodes = await kube.nodes();
-        if (deadline.expired || !nodes.some(mayFlap)) return nodes;
+        const notReady = nodes.filter(({ name, ready }) => isAwaited(name) && !ready);
+        const heartbeats = await readHeartbeatsOf(kube, notReady);
+        if (deadline.expired || !notReady.some((node) => isBrieflyNotReady(node, heartbeats))) return nodes;
         await sleep(WATCH_INTERVAL_MS);
     }
 }

@@ -5,7 +5,7 @@ import {
     findDownPredecessors,
     type ReplacementContext,
 } from "../../../provider/decide/dead-nodes/predecessors";
-import { livenessOf } from "../../../provider/decide/dead-nodes/dead-nodes";
+import { statusOf } from "../../../provider/decide/dead-nodes/dead-nodes";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/identity/recorded-nodes";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { type ListedHost, removeUnreachableCommand } from "../../../provider/model/program/intent";
@@ -105,7 +105,7 @@ describe("the predecessors of a joining controller", () => {
 
     it("are dead only after a minute without a heartbeat, also without a kubelet", () => {
         const after = (age: number): string =>
-            livenessOf({ memberId: "3" }, { ...recorded, heartbeats: { "k0s-ctrl-c3": NOW - age } }).livenessState;
+            statusOf({ memberId: "3" }, { ...recorded, heartbeats: { "k0s-ctrl-c3": NOW - age } }).livenessState;
         assert.deepEqual([after(59_000), after(60_000)], ["undecided", "dead"]);
     });
 

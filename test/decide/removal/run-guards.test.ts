@@ -17,9 +17,11 @@ const NODE = {
 
 const clusterWith = (ready: boolean) =>
     ({
-        nodes: [{ name: "n1", machineId: "m1", ready, addresses: [], annotations: {} }],
+        nodes: [{ name: "n1", machineId: "m1", ready, readySince: 0, addresses: [], annotations: {} }],
         members: [],
         etcdMembers: [],
+        heartbeats: {},
+        now: 0,
     }) as unknown as ClusterFacts;
 const declared = (more: Partial<DeclaredNode> = {}): DeclaredNode => ({
     ...{ owner: "o/p/s/new", kind: "worker", host: "10.0.0.2", progress: "pending" },
