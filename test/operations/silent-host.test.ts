@@ -64,7 +64,7 @@ describe("a bastion that waits for a host until the time is over", () => {
             { host: "10.0.0.1", pin: undefined, isFirstContact: true },
             route,
             Deadline.after(50),
-            () => undefined,
+            () => 1,
         );
         await assert.rejects(
             dialling,

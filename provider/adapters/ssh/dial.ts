@@ -22,7 +22,7 @@ import {
     type ExpectedHostKey,
 } from "./host-key";
 import { DialFailureDiagnoser, type DialLimit, unreachableAdvice } from "./dial-failure";
-import { shouldRetryRejectedLogin, LATE_KEY_PAUSE, LateKeyError } from "./late-authorized-key";
+import { shouldRetryRejectedLogin, pauseAfterRejection, LateKeyError } from "./late-authorized-key";
 import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
 
@@ -64,12 +64,13 @@ export interface DialTarget {
  * Wrong credentials, a wrong host key and other non-retryable errors fail immediately, with one exception. On a new
  * machine, sshd can reject a login because cloud-init has not installed the authorized key yet. Such a rejection is a
  * `LateKeyError`. It is reported to `onLateKey` and retried, provided that `dialErrorLimit` is negative (unlimited).
+ * `onLateKey` returns the number of rejections so far, including those of earlier calls.
  */
 export async function dial(
     target: DialTarget,
     route: Route,
     deadline: Deadline,
-    onLateKey: (rejection: LateKeyError) => void,
+    onLateKey: (rejection: LateKeyError) => number,
 ): Promise<DialedConnection> {
     const { host, pin } = target;
     const { sshSettings } = route;
@@ -85,8 +86,7 @@ export async function dial(
             // when the current attempt times out. This loop continues the retries until the overall deadline.
             if (error instanceof LateKeyError && sshSettings.dialErrorLimit < 0) {
                 rejection = error;
-                pause = LATE_KEY_PAUSE;
-                onLateKey(error);
+                pause = pauseAfterRejection(onLateKey(error), deadline.remaining) ?? Infinity;
             } else if (!error.retryable) throw error;
             const limitReached = sshSettings.dialErrorLimit >= 0 && failures > sshSettings.dialErrorLimit;
             if (limitReached || deadline.remaining <= pause) {

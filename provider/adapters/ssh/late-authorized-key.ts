@@ -2,11 +2,22 @@
 import { ConnectionError, type ErrorDetails } from "../../basics/errors";
 import type { SshSettings } from "./credentials";
 
+/** Milliseconds. A shorter pause would accumulate sshd's PerSourcePenalties, which are 5 s per failure. */
+const FIRST_PAUSE = 5_000;
+const LONGEST_PAUSE = 90_000;
+/** Milliseconds before the deadline at which the last login starts. */
+const LAST_LOGIN_TIME = 5_000;
+
 /**
- * Milliseconds between rejected logins. A faster rate would accumulate sshd's PerSourcePenalties, which are 5 s per
- * failure.
+ * Milliseconds until the next login, or undefined if none fits into the `remaining` time. The pause doubles with each
+ * rejection, because the key may be wrong, and tools such as fail2ban ban a client that keeps failing. The last pause
+ * shrinks by up to half, so that a key that arrives shortly before the deadline is still found.
  */
-export const LATE_KEY_PAUSE = 5_000;
+export function pauseAfterRejection(rejections: number, remaining: number): number | undefined {
+    const pause = Math.min(FIRST_PAUSE * 2 ** (rejections - 1), LONGEST_PAUSE);
+    const available = remaining - LAST_LOGIN_TIME;
+    return available < Math.max(pause / 2, FIRST_PAUSE) ? undefined : Math.min(pause, available);
+}
 
 /**
  * The host rejected a login, possibly because the key is not installed yet. The connection loop in dial.ts recognises

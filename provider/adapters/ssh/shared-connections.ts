@@ -49,6 +49,8 @@ export class SharedConnections {
      * authorized key. A caller that times out meanwhile gets this error instead of a generic timeout.
      */
     private rejection: LateKeyError | undefined;
+    /** Counted across dials, so that a new dial does not start again with the shortest pause. */
+    private rejectionCount = 0;
     private hasLoggedIn = false;
     private resolvedPort: number | undefined;
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
@@ -143,12 +145,10 @@ export class SharedConnections {
             this.resolvedPort = route.sshSettings.port;
             // `dial` retries a rejected login only on first contact, when the machine may still be booting.
             const target = { host, pin, isFirstContact: pin === undefined && !this.hasLoggedIn };
-            const connection = await dial(
-                target,
-                route,
-                reportingDeadline,
-                (rejection) => (this.rejection = rejection),
-            );
+            const connection = await dial(target, route, reportingDeadline, (rejection) => {
+                this.rejection = rejection;
+                return (this.rejectionCount += 1);
+            });
             this.hasLoggedIn = true;
             this.lastFailure = undefined;
             const session: SshSession = new SshSession(host, connection, {

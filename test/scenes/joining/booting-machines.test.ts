@@ -13,14 +13,21 @@ function bootSlowly({ sim }: Scene, name: string, seconds = 400): void {
     sim.world.clock.after(seconds, () => sim.getHost(name).powerOn());
 }
 
-/** SSH responds at once, but accepts the program's key only after that many seconds. */
-function installKeyAfter({ sim }: Scene, name: string, seconds: number): void {
+/** SSH responds at once, but accepts the program's key only after that many seconds. Lists the refused logins. */
+function installKeyAfter({ sim }: Scene, name: string, seconds: number): number[] {
+    const refusedAt: number[] = [];
     const host = sim.getHost(name);
     const listener = host.listener.bind(host);
     const readyAt = sim.now + seconds;
     const withoutKey = new SshServer(host, parseKey(newSshKey()));
-    host.listener = (port, ...rest) =>
-        port === 22 && sim.now < readyAt ? (socket) => withoutKey.accept(socket) : listener(port, ...rest);
+    host.listener = (port, ...rest) => {
+        if (port !== 22 || sim.now >= readyAt) return listener(port, ...rest);
+        return (socket) => {
+            refusedAt.push(sim.now);
+            withoutKey.accept(socket);
+        };
+    };
+    return refusedAt;
 }
 
 /** Runs a command that must fail, and returns its errors and its duration. */
@@ -62,6 +69,17 @@ describeScenes("a machine that is still booting", __filename, [
             assert.match(errors, /timeouts\.connect/);
             assert.ok(seconds > 280 && seconds < 320, `${seconds} s`);
             await scene.up({ ...NEW_WORKER, all: { timeouts: { connect: 600 } } });
+        },
+    },
+    {
+        title: "sees few logins with a wrong key, and is still found if the key arrives just before the timeout",
+        start: PLAIN,
+        async play(scene) {
+            const refusedAt = installKeyAfter(scene, "w2", 590);
+            assert.match(await scene.tryUp(NEW_WORKER), /authentication failed/);
+            assert.equal(refusedAt.length, 8);
+            await scene.wait(10);
+            await scene.up(NEW_WORKER);
         },
     },
     {
