@@ -11,6 +11,7 @@ import type {
 } from "../../model/mke";
 import type { StackObject } from "../../model/machine/manifest-files";
 import type { RawObject } from "../../model/raw-object";
+import type { BalancedService } from "../../model/drains/balanced-service";
 import type { SelectorRequirement } from "../../model/drains/selector";
 import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
 import type {
@@ -197,6 +198,7 @@ export interface KubeWorkloads {
     /** The StatefulSets in the namespace that `controller` owns. */
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
     allocatableOn(nodeName: string): Promise<Resources>;
+    balancedServices(): Promise<readonly BalancedService[]>;
     /** The handler of each RuntimeClass, by name. */
     runtimeHandlers(): Promise<ReadonlyMap<string, string>>;
     /** True if a pod or a claim matches. Without a namespace, all are searched. */

@@ -1,5 +1,6 @@
 import { sha256Hex } from "../../basics/hash";
 import { omitUndefined } from "../../basics/omit-undefined";
+import type { BalancedService } from "../../model/drains/balanced-service";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
 import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/drains/workloads";
 import { parsePlacement, parseResources } from "./placement";
@@ -7,6 +8,7 @@ import { JsonReader } from "./json-reader";
 import type { KubeWorkloads } from "./index";
 import { OwnerClient, parseControllingOwner } from "./owners";
 import { findCondition, parsePod } from "./parse";
+import { parseBalancedService } from "./services";
 import { findPodFault } from "./system";
 
 const FIRST_BACK_OFF_MS = 10_000;
@@ -32,6 +34,11 @@ export class WorkloadClient extends OwnerClient implements KubeWorkloads {
             const node = JsonReader.of(JSON.parse(await get(`/api/v1/nodes/${encodeURIComponent(nodeName)}`)));
             return parseResources(node.object("status"), "allocatable");
         });
+    }
+
+    async balancedServices(): Promise<readonly BalancedService[]> {
+        const services = await this.requester.listRaw("/api/v1/services", parseBalancedService);
+        return services.filter((service) => service !== undefined);
     }
 
     async runtimeHandlers(): Promise<ReadonlyMap<string, string>> {

@@ -49,3 +49,9 @@ export function findConflictingDrains(
     });
     return [...new Set(conflicts.map(({ nodeName }) => nodeName))];
 }
+
+/** The Nodes whose drain got its turn before that of `nodeName`, and has not ended. */
+export function listEarlierDrains(nodeName: string, running: ReadonlyMap<string, unknown>): string[] {
+    const names = [...running.keys()];
+    return names.slice(0, Math.max(0, names.indexOf(nodeName)));
+}

@@ -8,6 +8,8 @@ export interface DrainMemory {
     readonly cordonedNames: Set<string>;
     /** The drains that are running under `defaults: "v1"`, by the name of their Node. */
     readonly runningDrains: Map<string, readonly DrainShare[]>;
+    /** When the run stops waiting for the load balancers of Services, by `performance.now()`. */
+    balancerWaitEndsAt?: number;
 }
 
 /** A drain evicts `count` pods of the workload or disruption budget `name`. Concurrent drains may evict `limit` in all. */

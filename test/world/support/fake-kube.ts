@@ -93,6 +93,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             unscheduledPods: async () => [],
             findOwner: async () => undefined,
             allocatableOn: async () => ({}),
+            balancedServices: () => Promise.resolve([]),
             runtimeHandlers: () => Promise.resolve(new Map()),
             hasMatch: async () => false,
             statefulSetsOf: async () => [],
