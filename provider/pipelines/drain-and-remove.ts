@@ -19,8 +19,10 @@ import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
 import { action } from "../stages/stage";
+import { checkRoomAfterHook } from "../stages/workloads/check-losses";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
+import { awaitServiceBalancers } from "../stages/workloads/service-balancers";
 import { awaitSynced } from "../stages/workloads/synced";
 import { evictionSteps } from "./drain";
 import { runOn, runSteps, step, type Steps, titlesOf, StepResult } from "./pipeline";
@@ -68,10 +70,12 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         await runRemovalPhaseChecks(operation, removal, "cluster");
         if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
+        if (drainSlot) await awaitServiceBalancers(operation);
         await runRemovalPhaseChecks(operation, removal, "drain");
         await runSteps(operation, sequence.begin);
 
         phase = "draining";
+        if (removal.node) await checkRoomAfterHook(operation, removal.node);
         // The balancer's delay passes during the drain. A failure of the hook is thrown after the drain.
         if (hostToStop && hasHook(hostToStop, "leaveBalancer")) withdrawal = leaveBalancer(operation, hostToStop);
         withdrawal?.catch(() => undefined);

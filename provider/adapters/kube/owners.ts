@@ -3,6 +3,7 @@ import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from ".
 import { parseSelectorRequirements } from "./budgets";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
+import { findCondition } from "./parse";
 import type { KubeRequester } from "./requester";
 
 const DELETED: OwnerObject = {
@@ -33,6 +34,8 @@ export class OwnerClient {
         const object = await this.read(pathOf(owner, { name: `${owner.kind.toLowerCase()}s`, isNamespaced: true }));
         if (object === undefined || object.object("metadata").has("deletionTimestamp")) return DELETED;
         const spec = object.object("spec");
+        const failure = findCondition(object.object("status"), "ReplicaFailure");
+        const cannotCreate = failure?.string("status") === "True" && failure.string("reason") === "FailedCreate";
         return {
             isDeleted: false,
             replicas: spec.integer("replicas") ?? 1,
@@ -41,6 +44,7 @@ export class OwnerClient {
             podLabels: spec.object("template").object("metadata").stringMap("labels"),
             owner: parseControllingOwner(object.object("metadata")),
             isOrdered: owner.kind === "StatefulSet" && spec.string("podManagementPolicy") !== "Parallel",
+            ...(cannotCreate && { createFailure: failure.string("message") ?? "" }),
         };
     }
 

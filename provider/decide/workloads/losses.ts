@@ -27,7 +27,7 @@ export interface Evidence {
     readonly drain: RuleSettings;
     /** The API server's clock. Without it, a pod that is down may still recover. */
     readonly now?: number;
-    /** Before the drain of a shrink. */
+    /** Before the drain of a shrink or a replacement. */
     readonly room?: RoomEvidence | undefined;
     /** No drain follows that could move or recreate a volume. */
     readonly isFinal?: boolean;
@@ -105,6 +105,7 @@ export function losses(evidence: Evidence): Loss[] {
         ...evictablePods.filter((pod) => isBare(pod) && treatmentOf(drain, pod).pods === "evict").map(bareLoss),
         ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName, evidence.now ?? 0) ?? []),
         ...workloads.flatMap((workload) => lastReplicaLoss(workload, nodeName, evidence.remainingNames ?? []) ?? []),
+        ...workloads.flatMap((workload) => createFailureLoss(workload) ?? []),
         ...(evidence.room ? roomLoss(evidence.room) : []),
         ...unrecovered.flatMap((workload) => nextPodLoss(workload, nodeName) ?? []),
         ...deletedClaims.flatMap(({ claim, pod }) => deletedClaimLoss(claim, pod, drain) ?? []),
@@ -253,6 +254,14 @@ function lastReplicaLoss(
     if (witness === undefined) return undefined;
     const what = `${workloadName(workload)} has its last Ready pod here, and ${describePod(witness)}`;
     return { kind: "last-replica", what, isTransient: !witness.isFailing };
+}
+
+/** Transient, because a webhook may be down only briefly, for example after an earlier drain of this run. */
+function createFailureLoss(workload: ObservedWorkload): Loss | undefined {
+    const { createFailure } = workload;
+    if (createFailure === undefined) return undefined;
+    const what = `${workloadName(workload)} has its last Ready pod here, and cannot create another (FailedCreate: ${createFailure})`;
+    return { kind: createFailure.includes("exceeded quota") ? "over-quota" : "rejected-pods", what, isTransient: true };
 }
 
 function nextPodLoss(workload: ObservedWorkload, nodeName: string): Loss | undefined {

@@ -4,9 +4,15 @@
  */
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
-import { matchesSelector } from "../../model/drains/selector";
+import { matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
 import type { PlannedMove } from "../../model/drains/volume-moves";
-import { hasFinished, qualifiedName, type Resources, type WorkloadPod } from "../../model/drains/workloads";
+import {
+    hasFinished,
+    type Placement,
+    qualifiedName,
+    type Resources,
+    type WorkloadPod,
+} from "../../model/drains/workloads";
 import { findSpreadViolation } from "./spread";
 import { areTaintsTolerated, claimsOf, HOSTNAME_LABEL, matchesNodeAffinity } from "./volumes";
 
@@ -94,10 +100,19 @@ export function requested(pods: readonly WorkloadPod[], resource: string): numbe
 
 /** True if the pod's specification names the only Node on which it may run. */
 export function isPinned({ placement, nodeName }: WorkloadPod): boolean {
-    return placement.nodeTerms.every((term) =>
-        term.some(
-            ({ key, operator, values }) =>
-                [HOSTNAME_LABEL, "metadata.name"].includes(key) && operator === "In" && values.join() === nodeName,
-        ),
-    );
+    return selectsOnly(placement.nodeTerms, nodeName);
+}
+
+/** True if each term requires a Node of that name. */
+export function selectsOnly(terms: Placement["nodeTerms"], nodeName: string | undefined): boolean {
+    return terms.every((term) => term.some((one) => isNameList(one) && one.values.join() === nodeName));
+}
+
+/** True if the pod's specification lists by name the Nodes on which it may run. */
+export function listsItsNodes({ placement }: WorkloadPod): boolean {
+    return placement.nodeTerms.every((term) => term.some(isNameList));
+}
+
+function isNameList({ key, operator }: SelectorRequirement): boolean {
+    return [HOSTNAME_LABEL, "metadata.name"].includes(key) && operator === "In";
 }

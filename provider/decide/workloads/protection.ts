@@ -42,8 +42,10 @@ const TABLE = {
     starting: [STOP, STOP, WARN],
     /** The scheduler finds no Node for evicted pods. */
     unschedulable: [STOP, STOP, WARN],
-    /** Before a shrink: the other Nodes cannot hold the pods. */
-    "no-room": [STOP, STOP, WARN],
+    /** Before the drain: a pod may run only on a Node with this name. */
+    "pinned-pod": [STOP, WARN, WARN],
+    /** Before the drain: the other Nodes cannot hold the pods. */
+    "no-room": [STOP, WARN, WARN],
     /** The same, but an autoscaler may add a Node once the pods are Pending. */
     "needs-autoscaler": [WARN, WARN, WARN],
     /** A topology spread constraint counts the cordoned Node, until that Node is deleted. */
@@ -54,6 +56,10 @@ const TABLE = {
     "cannot-return": [STOP, STOP, WARN],
     /** All Ready pods of a workload are on this Node, and another of its pods shows that they could not run elsewhere. */
     "last-replica": [STOP, WARN, WARN],
+    /** All Ready pods of a workload are on this Node, and the API server rejects its new pods. */
+    "rejected-pods": [STOP, WARN, WARN],
+    /** The same, but for an exceeded quota, which the eviction frees. */
+    "over-quota": [WARN, WARN, WARN],
     /** Evicted pods need a volume whose loss was already accepted. */
     "lost-volume": [WARN, WARN, WARN],
     /** An operator creates no pod in place of an evicted one. */

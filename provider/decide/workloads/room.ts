@@ -1,5 +1,5 @@
 /**
- * Foresees that a shrink leaves too little room. The scheduler's choices cannot be predicted, so only a shortage that
+ * Foresees that a removal leaves too little room. The scheduler's choices cannot be predicted, so only a shortage that
  * every placement has is reported. Any other shows in the wait after the drain.
  */
 import { formatCount, shortList } from "../../basics/text";
@@ -8,7 +8,7 @@ import { qualifiedName, type Resources, type WorkloadPod } from "../../model/dra
 import type { RemovalContext } from "../../model/program/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
 import { hasObsoleteTaint } from "../host/taints";
-import { requested } from "./placement";
+import { listsItsNodes, requested } from "./placement";
 import type { Loss } from "./protection";
 import { findNodeOfResource } from "./successors";
 import { areTaintsTolerated, matchesNodeAffinity } from "./volumes";
@@ -26,7 +26,11 @@ export interface NodeRoom {
 }
 
 export interface RoomEvidence {
-    /** The pods that must become Ready elsewhere. */
+    /** The pods that must become Ready elsewhere, but name the leaving Node. No other Node can get that name. */
+    readonly pinned?: readonly WorkloadPod[];
+    /** In a preview: a hook runs before the pods are checked again. */
+    readonly mayBeUnpinned?: boolean;
+    /** The other pods that must become Ready elsewhere. */
     readonly displaced: readonly WorkloadPod[];
     /** The Nodes that could take them: all, or enough to show that the pods fit. */
     readonly rooms: readonly NodeRoom[];
@@ -36,7 +40,18 @@ export interface RoomEvidence {
     readonly mayChange: boolean;
 }
 
-export function roomLoss({ displaced, rooms, mayChange, hasJoinToken = false }: RoomEvidence): Loss[] {
+export function roomLoss(evidence: RoomEvidence): Loss[] {
+    const { pinned = [], mayBeUnpinned = false } = evidence;
+    const pinnedLosses = pinned.map((pod): Loss => ({
+        kind: "pinned-pod",
+        what: `pod ${qualifiedName(pod)} is pinned to the Node name ${pod.nodeName ?? ""}`,
+        subject: pod,
+        isTransient: mayBeUnpinned,
+    }));
+    return [...pinnedLosses, ...shortageLoss(evidence)];
+}
+
+function shortageLoss({ displaced, rooms, mayChange, hasJoinToken = false }: RoomEvidence): Loss[] {
     const shortage = findShortage(displaced, rooms);
     if (shortage === undefined) return [];
     const { pods, resource } = shortage;
@@ -45,7 +60,7 @@ export function roomLoss({ displaced, rooms, mayChange, hasJoinToken = false }: 
         resource === undefined
             ? `no remaining Node suits the node affinity and tolerations of ${subject}`
             : `the remaining Nodes have too little ${resource === "pods" ? "pod capacity" : `free ${resource}`} for ${subject}`;
-    if (hasJoinToken || mayScaleOut(displaced, rooms))
+    if ((hasJoinToken || mayScaleOut(displaced, rooms)) && !pods.every(listsItsNodes))
         return [{ kind: "needs-autoscaler", what: `${what}, unless an autoscaler adds a Node` }];
     const mayBecomeSuitable = resource === undefined && rooms.some((room) => room.mayBeEdited);
     return [{ kind: "no-room", what, isTransient: mayChange || mayBecomeSuitable }];

@@ -3,6 +3,7 @@
  * drain, for what is already certain, and again before its first irreversible step.
  */
 import type { Kube } from "../../adapters/kube";
+import { checkOrWarn } from "../../basics/best-effort";
 import { formatMiB } from "../../basics/text";
 import {
     type Evidence,
@@ -19,12 +20,14 @@ import {
     stops,
 } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
+import { roomLoss } from "../../decide/workloads/room";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { mayBeDeletedWithNode, survivesReinstall, type MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
 import { type DrainRecord, qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
+import { onlyIf } from "../stage";
 import { findUnreachable } from "../volumes/hosts";
 import { type MovePlan, planMoves } from "../volumes/plan-moves";
 import {
@@ -52,7 +55,8 @@ import {
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 import { moveAdvice } from "./loss-advice";
-import { readRoom } from "./room-evidence";
+import { checksRoomAfterHook, readRoom } from "./room-evidence";
+import { warnOfHomelessDaemonSets } from "./daemon-sets";
 
 /** What a dry run reports for the volumes that a rule takes care of. */
 const FATES: Partial<Record<LossKind, string>> = {
@@ -76,7 +80,34 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
             log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}${size}`);
     }
     for (const warning of moving.warnings) log.warn(warning);
+    await checkOrWarn(log, "its DaemonSets", warnOfHomelessDaemonSets(operation, node));
 });
+
+/** The part of `checkLossesBeforeDrain` that waits for `hooks.beforeRemove`. */
+export const checkRoomAfterHook = onlyIf(
+    (operation: Subject, _: NodeObject) =>
+        operation.isDryRun !== true && checksRoomAfterHook(operation) && needsRoomCheck(operation),
+    lossCheck(async (operation: Subject, node: NodeObject) => {
+        const { cluster, inputs, nodeName, log } = operation;
+        const { losses: found } = await requireNoStoppingLoss(operation, erasurePolicyOf(operation), async () => {
+            const evidence: Evidence = {
+                nodeName,
+                drain: inputs.drain,
+                ...(await readVolumes(operation, node)),
+                ...(await readEvictionEvidence(cluster.kube, nodeName, inputs.drain, { isRemoval: true })),
+            };
+            return { losses: roomLoss(await readRoom(operation, evidence)) };
+        });
+        for (const loss of found) log.warn(describeWarning(operation, loss));
+    }),
+);
+
+/** If a shortage only warns, `pulumi up` leaves it to the wait after the drain. */
+function needsRoomCheck(operation: Subject): boolean {
+    const policy = erasurePolicyOf(operation);
+    if (!operation.inputs.drain.enabled || policy.protection === "none" || policy.kind === "delete-first") return false;
+    return operation.isDryRun === true || stops(policy, { kind: "no-room" });
+}
 
 interface VolumeFindings {
     /** The losses that a rule takes care of. */
@@ -127,9 +158,7 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
             // In a replacement, the successors must pass all health checks, and those include the DaemonSets.
             systemPods: isProtected && policy.kind === "shrink" ? await readSystemPods(operation, node) : undefined,
         };
-        // If a shortage only warns, the wait after the drain reports it.
-        const checksRoom =
-            checksEvictions && policy.kind === "shrink" && (isDryRun || stops(policy, { kind: "no-room" }));
+        const checksRoom = needsRoomCheck(operation) && (isDryRun || !checksRoomAfterHook(operation));
         const room = checksRoom ? await readRoom(operation, evidence) : undefined;
         return {
             losses: losses({ ...evidence, room }),

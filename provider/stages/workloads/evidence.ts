@@ -28,6 +28,7 @@ import {
 import { readSystemFacts } from "../health/measure";
 import { podsToEvict, type PodFilter } from "../node/drain-round";
 import type { Operation } from "../operation";
+import { withCreateFailure } from "./create-failures";
 import { readDrainRecords } from "./drain-records";
 import { remainingOf, takersAmong, takersOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
@@ -106,12 +107,15 @@ export async function readEvictionEvidence(
     const checkedPods =
         isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
     const unrecovered = (await Promise.all(records.map((record) => readUnrecovered(kube, record)))).flat();
+    const workloads: ObservedWorkload[] = [];
+    for (const workload of await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval }))
+        workloads.push(isRemoval ? await withCreateFailure(kube, workload, nodeName) : workload);
     return {
         now: kube.now(),
         evictablePods,
         stayingPods: isRemoval ? selectStayingPods(pods, settings) : [],
         deletedClaims: await readDeletedClaims(kube, isRemoval ? pods : evictablePods),
-        workloads: await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval }),
+        workloads,
         unrecovered: unrecovered.filter((workload) => isStillAwaited(settings, workload)),
     };
 }

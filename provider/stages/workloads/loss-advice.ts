@@ -13,6 +13,8 @@ const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
     "cannot-return": "Fix the pod that is not Ready first.",
     "no-room": "Add a node for these pods, lower their replicas or requests, or revert the change.",
+    "pinned-pod": "Remove the Node's name from the workload's `nodeName`, `nodeSelector` or node affinity first.",
+    "rejected-pods": "Fix what rejects the new pods, and run `pulumi up` again once the workload has them.",
     "daemon-set": "Fix the DaemonSet on the remaining nodes, or revert the change.",
     "deleted-claim":
         "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
@@ -29,6 +31,7 @@ const RELEASE = ["If the pod need not return", 'pods: "release"'] as const;
 /** The rules that resolve a loss of a pod, each with the condition under which it is right. */
 const POD_RULES: Partial<Record<LossKind, readonly (readonly [condition: string, fields: string])[]>> = {
     "bare-pod": [RELEASE],
+    "pinned-pod": [["If the pod may stop with the node", 'pods: "skip"']],
     "no-pod": [RELEASE],
     "next-pod": [RELEASE],
     pod: [

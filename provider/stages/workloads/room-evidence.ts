@@ -1,52 +1,76 @@
-/** Reads the pods that a shrink displaces, and the room that the other Nodes have for them. */
+/** Reads the pods that a removal displaces, and the room that the other Nodes have for them. */
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
+import { listEarlierDrains } from "../../decide/workloads/concurrent-drains";
+import { selectDisplaced } from "../../decide/workloads/displaced";
 import type { Evidence } from "../../decide/workloads/losses";
-import { readyPods } from "../../decide/workloads/recovery";
+import { isPinned } from "../../decide/workloads/placement";
 import { findShortage, mayBeEdited, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
-import { treatmentOf } from "../../decide/workloads/rules";
 import { expectsNewNode } from "../../decide/workloads/successors";
-import { claimsOf } from "../../decide/workloads/volumes";
+import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { invitesWorkers } from "../../model/membership/worker-group";
-import { isBuiltIn, type ObservedWorkload, type WorkloadPod } from "../../model/drains/workloads";
+import type { WorkloadPod } from "../../model/drains/workloads";
+import { hasHook } from "../hooks";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
+import { remainingOf } from "./leaving-nodes";
+import { readPreJoinRecord } from "./pre-join";
 import type { Subject } from "./refuse-losses";
 
+/** In a replacement, `hooks.beforeRemove` may move or delete the pods that fit no other Node, so it runs first. */
+export function checksRoomAfterHook(operation: Subject): boolean {
+    return operation.handover?.kind === "replacement" && hasHook(operation, "beforeRemove");
+}
+
 export async function readRoom(operation: Subject, { workloads = [], volumes = [] }: Evidence): Promise<RoomEvidence> {
-    const {
-        cluster: { kube },
-        clusterFacts,
-        departures,
-        inputs: { drain },
-        nodeName,
-        isDryRun = false,
-    } = operation;
-    // A volume's own loss covers its pod, and k0s scales its pods down with the Nodes.
-    const needsRoom = (pod: WorkloadPod): boolean =>
-        treatmentOf(drain, pod).pods === "evict" &&
-        pod.namespace !== "kube-system" &&
-        !volumes.some(({ claim }) => claimsOf(pod).includes(claim));
-    const displacedFrom = (name: string, awaited: readonly ObservedWorkload[]): WorkloadPod[] =>
-        awaited
-            .filter(isBuiltIn)
-            .flatMap(readyPods)
-            .filter((pod) => pod.nodeName === name && needsRoom(pod));
+    const { cluster, clusterFacts, departures, drainMemory, handover, inputs, nodeName, isDryRun = false } = operation;
+    const { kube } = cluster;
+    const { drain } = inputs;
+    const isReplacement = handover?.kind === "replacement";
+    const preJoin = isReplacement && workloads.length > 0 ? await readPreJoinRecord(kube) : undefined;
+    const context = { drain, volumes, isReplacement, preJoin };
+    const own = selectDisplaced(workloads, nodeName, context);
+    const pinned = { pinned: own.filter(isPinned), mayBeUnpinned: isDryRun && checksRoomAfterHook(operation) };
+    // A dry run cannot know the room on the successors.
+    if (isReplacement && isDryRun) return { ...pinned, displaced: [], rooms: [], mayChange: true };
 
     const nodes = await kube.nodes();
     const others = nodes.filter(({ name }) => name !== nodeName);
-    // The facts of a dry run lack the Nodes that the run removes earlier. Their pods have not moved yet.
-    const removed = others.filter(({ name }) => isDryRun && findNodeByName(clusterFacts.nodes, name) === undefined);
-    const displaced = displacedFrom(nodeName, workloads);
-    for (const { name } of removed) {
+    const remaining = isReplacement ? remainingOf(operation, nodes) : others;
+    // The facts of a dry run lack the Nodes that the run removes earlier. Their pods have not moved yet, and neither
+    // may those of a Node that is draining beside this one.
+    const draining = listEarlierDrains(nodeName, drainMemory.runningDrains);
+    const vacated = others.filter((node) =>
+        isDryRun
+            ? findNodeByName(clusterFacts.nodes, node.name) === undefined
+            : draining.includes(node.name) && !remaining.includes(node),
+    );
+    const displaced = own.filter((pod) => !isPinned(pod));
+    for (const { name } of isDryRun || displaced.length > 0 ? vacated : []) {
         const pods = await listEvictablePods(kube, name, drain);
-        displaced.push(...displacedFrom(name, await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true })));
+        const awaited = await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true });
+        displaced.push(...selectDisplaced(awaited, name, context).filter((pod) => !isPinned(pod)));
     }
 
     const unmanaged = new Set(unmanagedWorkers({ ...clusterFacts, nodes }));
+    const candidates = remaining.filter((node) => !vacated.includes(node));
+    const rooms = await readRooms(operation, candidates, displaced, unmanaged);
+    const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
+    const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));
+    const mayChange = !isDryRun || expectsNewNode(clusterFacts, departures());
+    return { ...pinned, displaced, rooms, hasJoinToken, mayChange };
+}
+
+/** Reads one Node after another, until the pods fit. */
+async function readRooms(
+    { cluster: { kube }, departures, isDryRun = false }: Subject,
+    candidates: readonly NodeObject[],
+    displaced: readonly WorkloadPod[],
+    unmanaged: ReadonlySet<NodeObject>,
+): Promise<NodeRoom[]> {
     const rooms: NodeRoom[] = [];
     // A NotReady Node counts, as does one that pulumi-mke has cordoned, because the run may return it to service.
-    for (const node of others.filter((other) => !removed.includes(other))) {
+    for (const node of candidates) {
         if (node.unschedulable && !(CORDON_ANNOTATION in node.annotations)) continue;
         if (findShortage(displaced, rooms) === undefined) break;
         const [pods, allocatable] = await Promise.all([
@@ -61,7 +85,5 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
             mayBeEdited: isDryRun && mayBeEdited(node, departures()),
         });
     }
-    const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
-    const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));
-    return { displaced, rooms, hasJoinToken, mayChange: !isDryRun || expectsNewNode(clusterFacts, departures()) };
+    return rooms;
 }

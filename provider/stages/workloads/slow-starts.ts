@@ -1,6 +1,7 @@
 /** Unless the program sets `drain.timeout`, a wait does not time out over a pod that is merely slow to start. */
 import { type Deadline, type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
+import { isPinned } from "../../decide/workloads/placement";
 import { replacementTimeLeft, startTimeLeft } from "../../decide/workloads/pod-outlook";
 import type { WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
@@ -38,7 +39,7 @@ export function waitForDrainedPods<T>(
 
 /** Postpones a deadline that is near while one of the awaited pods is starting without a fault, or is on a terminated instance. Call it in each poll. */
 export async function allowSlowStarts(
-    { cluster: { kube }, clusterFacts, hasExplicitDrainTimeout }: Operation,
+    { cluster: { kube }, clusterFacts, handover, hasExplicitDrainTimeout, nodeName }: Operation,
     deadline: Deadline,
     awaitedPods: () => readonly WorkloadPod[] | Promise<readonly WorkloadPod[]>,
 ): Promise<void> {
@@ -46,6 +47,8 @@ export async function allowSlowStarts(
     const nodes = unmanagedWorkers(clusterFacts).length === 0 ? [] : await kube.nodes();
     const group = unmanagedWorkers({ ...clusterFacts, nodes });
     for (const pod of await awaitedPods()) {
+        // A pod with `spec.nodeName` seems to be starting even after its Node has been deleted.
+        if (handover !== undefined && pod.nodeName === nodeName && isPinned(pod)) continue;
         const timeLeft = Math.max(startTimeLeft(pod, kube.now()), replacementTimeLeft(pod, group, kube.now()));
         deadline.extendTo(Math.min(timeLeft, EXTENSION_MS));
     }

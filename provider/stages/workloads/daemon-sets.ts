@@ -1,0 +1,27 @@
+import { describeHomeless, findHomeless } from "../../decide/workloads/daemon-sets";
+import { workingDaemonSets } from "../../decide/workloads/losses";
+import { protectsWorkloads } from "../../decide/workloads/protection";
+import { expectsNewNode } from "../../decide/workloads/successors";
+import type { NodeObject } from "../../model/cluster";
+import { readSystemFacts } from "../health/measure";
+import { remainingOf } from "./leaving-nodes";
+import type { Subject } from "./refuse-losses";
+
+/** Warns of each DaemonSet that works on the leaving Node, and will have no pod after the run. */
+export async function warnOfHomelessDaemonSets(operation: Subject, node: NodeObject): Promise<void> {
+    const { cluster, clusterFacts, departures, handover, log, isDryRun = false } = operation;
+    if (!protectsWorkloads(handover) || handover.kind === "delete-first" || handover.partialDestroy?.isTeardown) return;
+    const mayChange =
+        isDryRun &&
+        (handover.kind === "replacement" ||
+            handover.mayOtherNodesChange === true ||
+            expectsNewNode(clusterFacts, departures()));
+    // The new Nodes may have got labels since the facts were gathered.
+    const nodes = remainingOf(operation, isDryRun ? clusterFacts.nodes : await cluster.kube.nodes());
+    if (nodes.length === 0 && !mayChange) return;
+    const homeless = findHomeless(await cluster.kube.system.daemonSets(), node, { nodes, mayChange });
+    if (homeless.length === 0) return;
+    const working = workingDaemonSets(await readSystemFacts(cluster, node));
+    for (const daemonSet of homeless.filter(({ name }) => working.includes(name)))
+        log.warn(describeHomeless(daemonSet, node.name));
+}
