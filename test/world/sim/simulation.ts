@@ -15,6 +15,7 @@ import { type HostOptions, SimHost } from "./model/host";
 import { Network } from "./model/network";
 import { PkiPool } from "./model/pki";
 import { Random } from "./model/random";
+import { Requests } from "./model/requests";
 import { type KubeObject, RESOURCES } from "./model/store";
 import type { SimWorld } from "./model/world";
 import { invariantViolations } from "./invariants";
@@ -91,6 +92,7 @@ export class Simulation {
             random: new Random(seed),
             events: new EventLog(clock),
             network: new Network(),
+            requests: new Requests(),
             pkiPool,
             clusters: [],
             downloads: new Map(),

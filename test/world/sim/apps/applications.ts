@@ -78,6 +78,14 @@ export class Applications {
             }
     }
 
+    /** Makes a running pod fail its readiness probe for this long. */
+    failReadiness(app: App, pod: AppPod, seconds: number): void {
+        pod.delayReadiness(this.cluster.world.clock.now + seconds);
+        this.settled.delete(app);
+        this.reconcileAfter(0);
+        this.reconcileAfter(seconds);
+    }
+
     reconcileAfter(seconds: number): void {
         this.cluster.world.clock.after(seconds, () => this.reconcile());
     }

@@ -62,6 +62,11 @@ export class AppPod {
         return this.isRunning && !this.isStandby && this.cluster.world.clock.now >= readyAt;
     }
 
+    /** The container keeps running, but is not Ready before this simulated time. */
+    delayReadiness(until: number): void {
+        if (this.container !== undefined) this.container.readyAt = Math.max(this.container.readyAt, until);
+    }
+
     /** Applies the next step of the pod's lifecycle. A new container becomes Ready after `startSeconds`. */
     sync({ name, kind, shutdownSeconds, runSeconds = Infinity }: AppOptions, startSeconds: number): void {
         const { store, kubelets, world, apps } = this.cluster;

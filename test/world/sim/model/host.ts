@@ -125,6 +125,8 @@ export class SimHost {
     readonly volumes = new Map<string, number>();
     /** If true, sshd_config has `AllowTcpForwarding no`. */
     forbidsForwarding = false;
+    /** If true, sshd does not listen. */
+    refusesSsh = false;
     private firewallRules: FirewallRule[] = [];
 
     constructor(
@@ -153,7 +155,7 @@ export class SimHost {
 
     /** Returns the handler that listens on the port, if any. A local connection is one that this host opened. */
     listener(port: number, isLocal: boolean, destinationAddress: string): ConnectionHandler | undefined {
-        if (port === PORTS.ssh) return this.acceptSsh;
+        if (port === PORTS.ssh) return this.refusesSsh ? undefined : this.acceptSsh;
         if (!isLocal && this.rejectedPorts.includes(port)) return undefined;
         return this.units.daemon?.listener(port, isLocal, destinationAddress);
     }

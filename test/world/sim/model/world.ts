@@ -8,6 +8,7 @@ import type { SimHost } from "./host";
 import type { Network } from "./network";
 import type { PkiPool } from "./pki";
 import type { Random } from "./random";
+import type { Requests } from "./requests";
 import type { Unit } from "./units";
 
 export interface SimWorld {
@@ -15,6 +16,7 @@ export interface SimWorld {
     readonly random: Random;
     readonly events: EventLog;
     readonly network: Network;
+    readonly requests: Requests;
     readonly pkiPool: PkiPool;
     readonly clusters: SimCluster[];
     /** The files that hosts can download, by URL. */

@@ -21,6 +21,12 @@ import { memoized } from "../model/memoized";
 const TIME_FIELDS =
     /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt|finishedAt)":")([^"]*)/g;
 
+const FAILURES = {
+    429: new StatusError(429, "TooManyRequests", "Too many requests, please try again later."),
+    500: new StatusError(500, "InternalError", "etcdserver: leader changed"),
+    503: new StatusError(503, "ServiceUnavailable", "the server is currently unable to handle the request"),
+};
+
 /** The HTTPS servers of all simulated controllers. No port is opened: callers pass connections to `accept`. */
 export class ApiServers {
     /** Receives each request with the uncompressed body of its response. */
@@ -59,9 +65,13 @@ export class ApiServers {
     /** Resolves to undefined if the API server stopped during the request, or if the simulation has a bug. */
     private async handleRequest(daemon: ControllerDaemon, incoming: HttpRequest): Promise<HttpResponse | undefined> {
         const { host } = daemon;
+        const what = `${incoming.method} ${incoming.url.replace(/\?.*/, "")}`;
+        const failure = this.world().requests.failureOf({ type: "api", host: host.name, what });
+        if (failure === "dropped") return undefined;
         try {
-            const { status, content } = await this.respond(daemon, incoming);
-            if (!daemon.isApiRunning || host.units.daemon !== daemon) return undefined;
+            const { status, content } =
+                typeof failure === "number" ? FAILURES[failure].response : await this.respond(daemon, incoming);
+            if (failure === "lost" || !daemon.isApiRunning || host.units.daemon !== daemon) return undefined;
             const isText = typeof content === "string";
             const body = isText ? content : this.toJson(content);
             const headers = {

@@ -16,6 +16,7 @@ import { peek } from "./peek";
 
 /** The first byte of a TLS connection. Any other byte indicates the in-memory transport (in-memory/etcd.ts). */
 const TLS_HANDSHAKE = 0x16;
+const LEADER_CHANGED = { code: GRPC.unavailable, details: "etcdserver: leader changed" };
 const PROTO_PATH = join(root, "node_modules", "etcd3", "proto", "rpc.proto");
 
 /** Runs one gRPC server on loopback for each k0s process that a client contacts over TLS. Clients need a certificate. */
@@ -76,9 +77,12 @@ export class EtcdServers {
         const codec = Object.values(serviceDefinition(service)).find(({ originalName }) => originalName === method);
         const handler = ETCD_SERVICES[service]?.[method];
         if (codec === undefined || handler === undefined) return { code: GRPC.unimplemented, details: method };
+        const failure = this.world().requests.failureOf({ type: "etcd", host: daemon.host.name, what: method });
+        if (failure !== undefined && failure !== "lost") return LEADER_CHANGED;
         try {
             const decodedRequest = codec.requestDeserialize(codec.requestSerialize(request)) as Message;
             const response = await dispatch(daemon, handler, decodedRequest);
+            if (failure === "lost") return LEADER_CHANGED;
             return { response: codec.responseDeserialize(codec.responseSerialize(response)) };
         } catch (error) {
             return this.grpcStatusOf(error as Error);

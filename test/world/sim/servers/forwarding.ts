@@ -8,6 +8,8 @@ import { CONNECT_FAILED, PROHIBITED, type Sshd } from "./sshd";
 export function forwardFrom(world: SimWorld, sourceHost: SimHost | undefined): Sshd["forward"] {
     return (address, port, { accept, refuse }) => {
         if (sourceHost?.forbidsForwarding === true) return refuse(PROHIBITED, "open failed");
+        const request = sourceHost && ({ type: "dial", host: sourceHost.name, what: `${address}:${port}` } as const);
+        if (request && world.requests.failureOf(request)) return refuse(CONNECT_FAILED, "Connection refused");
         const route = world.runAtomically(() => world.network.route(sourceHost, address, port));
         if (route.verdict === "open") return route.accept(accept());
         if (route.verdict === "refused") return refuse(CONNECT_FAILED, "Connection refused");

@@ -94,12 +94,15 @@ export class SshServer {
             const script = decodeScript(text);
             if (isUnguarded(script))
                 host.world.events.add("problem", `${script.name} has no machine identity check`, { host: host.name });
-            const { exitCode, stdout, stderr } = await runScript(host, script);
+            const result = await this.serve(script.name, () => runScript(host, script));
+            if (result === undefined) return;
+            const { exitCode, stdout, stderr } = result;
             if (stderr !== "") channel.stderr.write(stderr);
             channel.write(encodeResult(exitCode, stdout));
             exit(channel, 0);
             return;
         }
+        if (host.world.requests.failureOf({ type: "ssh", host: host.name, what: task.kind })) return this.disconnect();
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
         // `take` is an upload into a file that an earlier script has created. The remaining kind is a download.
         if (task.kind === "take") {
@@ -116,6 +119,15 @@ export class SshServer {
         exit(channel, content === undefined ? 1 : 0);
     }
 
+    /** Resolves to undefined if an interceptor has ended the connection. */
+    private async serve<T>(what: string, run: () => Promise<T>): Promise<T | undefined> {
+        const failure = this.host.world.requests.failureOf({ type: "ssh", host: this.host.name, what });
+        if (failure === undefined) return run();
+        if (failure === "lost") await run();
+        this.disconnect();
+        return undefined;
+    }
+
     /** A script that reads its standard input gets it in the variable `CONTENT`. */
     private async runStream(channel: Channel, stdin: StandardInput): Promise<void> {
         const { host } = this;
@@ -128,7 +140,9 @@ export class SshServer {
         if (isUnguarded({ name, values }))
             host.world.events.add("problem", `${name} has no machine identity check`, { host: host.name });
         const CONTENT = name === "volume-receive" ? (await stdin.readToEnd()).toString() : "";
-        const { exitCode, stdout, stderr } = await runScript(host, { name, values: { ...values, CONTENT } });
+        const result = await this.serve(name, () => runScript(host, { name, values: { ...values, CONTENT } }));
+        if (result === undefined) return;
+        const { exitCode, stdout, stderr } = result;
         if (stderr !== "") channel.stderr.write(stderr);
         if (stdout !== "") channel.write(stdout);
         exit(channel, exitCode);
