@@ -1,5 +1,6 @@
 /** Words the settings that a new node lacks, with the inputs that declare them and the way to give them up. */
 import { posix } from "node:path";
+import { formatCount } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 import { INPUT_BY_KIND, type LackingSetting, type LocalSetting } from "../../model/machine/local-settings";
@@ -8,17 +9,26 @@ import { CLOUD_PROVIDER_FLAG, DEFAULT_KUBELET_DIR, isCloudProviderSetting } from
 
 const SECRET_FLAG = /(token|password|secret|key)$/;
 const HIDDEN = "…";
+/** Software that is not recognised may set hundreds of labels. Those that are needed are always shown. */
+const LABELS_SHOWN = 12;
 
 /** For example "label edge (DaemonSet ingress selects it, …), flag --debug". */
 export function describeSettings(settings: readonly LackingSetting[]): string {
-    return settings.map(({ kind, name, neededBy }) => `${kind} ${name}${neededBy ? ` (${neededBy})` : ""}`).join(", ");
+    const shown = selectShown(settings);
+    const omitted = settings.length - shown.length;
+    return [
+        ...shown.map(({ kind, name, neededBy }) => `${kind} ${name}${neededBy ? ` (${neededBy})` : ""}`),
+        ...(omitted > 0 ? [`${formatCount(omitted, "more label")} (see \`kubectl get nodes --show-labels\`)`] : []),
+    ].join(", ");
 }
 
 /** A sentence that ends with TypeScript to paste. `where` names the resources that need the inputs. */
-export function keepAdvice(settings: readonly LocalSetting[], where: string): string {
+export function keepAdvice(settings: readonly LackingSetting[], where: string): string {
     const hasInput = (input: string): boolean => settings.some(({ kind }) => INPUT_BY_KIND[kind] === input);
-    const inputs = formatInputs(settings);
+    const shown = selectShown(settings);
+    const inputs = formatInputs(shown);
     const steps = [
+        ...(shown.length < settings.length ? ["complete `labels` with those that no software sets"] : []),
         ...(inputs.includes(HIDDEN) ? [`fill in each ${HIDDEN} from the service on the host`] : []),
         ...(hasInput("files") ? ["copy each file from the host into the project"] : []),
         ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
@@ -40,6 +50,13 @@ export function giveUpAdvice(
     if (kind === "kubelet directory") return `declare \`kubeletRootDir: ${quote(kubeletDir)}\``;
     if (kind === "containerd drop-in") return `delete ${name} on ${old.host}`;
     return `declare \`installFlags: [${quote(`${isCloudProviderSetting(setting) ? CLOUD_PROVIDER_FLAG : name}=false`)}]\``;
+}
+
+function selectShown(settings: readonly LackingSetting[]): LackingSetting[] {
+    const omitted = settings
+        .filter(({ kind, neededBy }) => kind === "label" && neededBy === undefined)
+        .slice(LABELS_SHOWN);
+    return settings.filter((setting) => !omitted.includes(setting));
 }
 
 function formatInputs(settings: readonly LocalSetting[]): string {

@@ -24,9 +24,14 @@ const SOFTWARE_LABELS = [
     /^topology\.[^/]+\/|^([^/]+\.)?csi\.[^/]+\/|^([^/]+\.)?(openebs\.io|linbit\.com)\//,
     // Feature discovery
     /^([^/]+\.)?((feature|profile)\.node\.kubernetes\.io|nvidia\.com)\//,
+    // KubeVirt and Kata Containers
+    /^([^/]+\.)?(kubevirt|katacontainers)\.io\/|^cpumanager$/,
     // Calico, MKE and its upgrades
     /^([^/]+\.)?projectcalico\.org\/|^mke\/|^plan\.upgrade\.cattle\.io\//,
 ];
+
+/** kata-deploy runs kubectl, so that field manager is no sign of an administrator. */
+const KUBECTL_SOFTWARE_LABELS = ["katacontainers.io/kata-runtime"];
 
 /** node-feature-discovery lists its labels here, including those of custom rules. */
 const FEATURE_LABELS_ANNOTATION = "nfd.node.kubernetes.io/feature-labels";
@@ -52,8 +57,9 @@ export function listOwnLabels(node: NodeObject, flagLabels: readonly string[], i
     const isFromSoftware = (key: string): boolean =>
         matchesAny(key, SOFTWARE_LABELS) ||
         featureLabels.includes(key) ||
-        drivers.some((driver) => key.startsWith(`${driver}/`));
-    const isChosen = (key: string): boolean => flagLabels.includes(key) || kubectlLabels.includes(key);
+        drivers.some((driver) => dashed(key).startsWith(`${dashed(driver)}/`));
+    const isChosen = (key: string): boolean =>
+        flagLabels.includes(key) || (kubectlLabels.includes(key) && !KUBECTL_SOFTWARE_LABELS.includes(key));
     return Object.entries(labels)
         .filter(([key]) => !isGenerated(key) && (isChosen(key) || !isFromSoftware(key)))
         .map(([name, value]) => ({ kind: "label", name, value }));
@@ -69,6 +75,11 @@ export function lastingTaints({ taints, annotations }: NodeObject): NodeTaint[] 
     return taints.filter(
         (taint) => !matchesAny(taint.key, TEMPORARY_TAINTS) && taintId(taint) !== annotations[EVICT_TAINT_ANNOTATION],
     );
+}
+
+/** A driver's name may have dashes for the dots of its labels' domain, as `directpv-min-io` has. */
+function dashed(name: string): string {
+    return name.replaceAll(".", "-");
 }
 
 function matchesAny(key: string, patterns: readonly RegExp[]): boolean {

@@ -21,6 +21,7 @@ const listed = (setup: NodeSetup, inputs: RawObject = {}) => describeSettings(fi
 
 describe("the undeclared settings of a node", () => {
     const ZONE = "topology.kubernetes.io/zone";
+    const KATA = "katacontainers.io/kata-runtime";
     const cases: readonly (readonly [title: string, setup: NodeSetup, expected: string, inputs?: RawObject])[] = [
         [
             "omit flags with their default value",
@@ -96,6 +97,26 @@ describe("the undeclared settings of a node", () => {
             "",
         ],
         [
+            "omit the labels of KubeVirt and DirectPV, and the one that kata-deploy sets with kubectl",
+            setupOf([], {
+                labels: {
+                    "kubevirt.io/schedulable": "true",
+                    "cpu-feature.node.kubevirt.io/aes": "true",
+                    cpumanager: "false",
+                    "directpv.min.io/node": "w1",
+                    [KATA]: "true",
+                },
+                kubectlLabels: [KATA],
+                annotations: { "csi.volume.kubernetes.io/nodeid": '{"directpv-min-io":"w1"}' },
+            }),
+            "",
+        ],
+        [
+            "include Kata's label if --labels sets it",
+            setupOf([`--labels=${KATA}=true`], { labels: { [KATA]: "true" } }),
+            `label ${KATA}`,
+        ],
+        [
             "omit the taints of conditions, of autoscalers and of a drain",
             setupOf([], {
                 taints: [
@@ -111,6 +132,17 @@ describe("the undeclared settings of a node", () => {
     ];
     for (const [title, setup, expected, inputs] of cases)
         it(title, () => assert.equal(listed(setup, inputs), expected));
+
+    it("are abridged if there are hundreds of labels, except for those that are needed", () => {
+        const labels = Object.fromEntries(Array.from({ length: 200 }, (_, index) => [`example.com/f${index}`, "true"]));
+        const settings = findUndeclared(setupOf(["--debug"], { labels }), inputsOf({})).map((setting) =>
+            setting.name.endsWith("f199") ? { ...setting, neededBy: "pod a selects it" } : setting,
+        );
+        const [description, advice] = [describeSettings(settings), keepAdvice(settings, "w1")];
+        assert.match(description, /f11, label example.com\/f199 \(pod a selects it\), flag --debug, 187 more labels/);
+        assert.ok("example.com/f199" in (pasted(advice).labels ?? {}));
+        assert.ok(description.length + advice.length < 1000, description + advice);
+    });
 
     it("count a label as kubectl's only if its field manager says so", () => {
         const owning = (manager: string, key: string) => ({
