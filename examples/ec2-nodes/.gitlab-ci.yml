@@ -2,6 +2,8 @@
 # Mark the token of `prod` as protected, so that no other branch can read it.
 variables:
   PULUMI_STACK: prod
+  # The CLI saves its token here. Not in the build directory, which later jobs reuse.
+  PULUMI_HOME: /tmp/pulumi-$CI_JOB_ID
   UNLOCK:
     description: Release the stack's lock first. Only if no update is running anywhere
     value: "false"
@@ -10,12 +12,14 @@ variables:
     description: Dead hosts to remove from the cluster, separated by commas
     value: ""
     expand: false
+  PULUMI_MKE_ACCEPT_DEGRADED:
+    description: Nodes whose checks are waived, separated by commas. Their volumes and workloads may be lost
+    value: ""
+    expand: false
 
 default:
-  # Must reach port 22 of every host.
-  tags: [datacenter]
   # Includes Node.js and the AWS CLI.
-  image: { name: pulumi/pulumi, entrypoint: [""] }
+  image: { name: "pulumi/pulumi:3.274.1", entrypoint: [""] }
 
 preview:
   # The job runs the merge request's code with the stack's SSH keys: no forks, and only when started by hand.
@@ -23,21 +27,31 @@ preview:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_MERGE_REQUEST_PROJECT_ID
       when: manual
   environment: preview
+  # Ephemeral runners that run no other kind of job. They must reach port 22 of every host.
+  tags: [preview]
   resource_group: preview-$CI_MERGE_REQUEST_IID
   interruptible: true
   script:
     - npm ci
     - pulumi preview --refresh --diff --non-interactive
+  after_script:
+    - rm -rf "$PULUMI_HOME"
 
 up:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && ($CI_PIPELINE_SOURCE == "push" || $CI_PIPELINE_SOURCE == "web")
   environment: prod
+  # Protected runners, which accept no job of another branch. Their maximum job timeout must allow 6 hours.
+  tags: [datacenter]
   # A later job waits for this one.
   resource_group: up-prod
   interruptible: false
   # The default of one hour would kill a long replacement.
   timeout: 6h
+  variables:
+    # GitLab skips `after_script` at the job's timeout, so the script must end earlier.
+    RUNNER_SCRIPT_TIMEOUT: 5h30m
+    RUNNER_AFTER_SCRIPT_TIMEOUT: 15m
   script:
     # The newest commit, also when an old job is retried: its program would erase the nodes added since.
     - git fetch "$CI_REPOSITORY_URL" "$CI_DEFAULT_BRANCH"
@@ -52,7 +66,8 @@ up:
     - &store-backups test ! -d backups || aws s3 cp backups "s3://$BACKUP_BUCKET/$PULUMI_STACK/" --recursive --exclude '*' --include '*.age'
     # Only after a successful update, which needs them to find the nodes that a killed run has joined.
     - pulumi refresh --clear-pending-creates --yes --non-interactive
-  # Also runs after a failure or a cancellation.
+  # Also runs after a failure, the script's timeout or, since GitLab 17, a cancellation.
   after_script:
+    - rm -rf "$PULUMI_HOME"
     - if [ "$CI_JOB_STATUS" = success ]; then exit 0; fi
     - *store-backups

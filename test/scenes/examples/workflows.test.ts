@@ -7,8 +7,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import { AGE_HEADER } from "../../../provider/adapters/local/age";
+import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { killProcess } from "../../world/support/engine-processes";
 import { skipWithout } from "../../world/support/prerequisites";
+import { root } from "../../world/support/root";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import { installed, sharedInputs } from "../e2e/edits";
 import { allEnded, assertUnlocked, at, CUT_SHORT, pending, runs } from "../e2e/ends";
@@ -23,16 +25,27 @@ type Shell = (script: string) => Promise<{ readonly status: number | null }>;
 interface Inputs {
     readonly unlock?: boolean;
     readonly remove_unreachable?: string;
+    readonly accept_degraded?: string;
 }
 
 interface GitHubJob {
     readonly concurrency: { readonly group: string; readonly "cancel-in-progress": boolean };
-    readonly steps: readonly { readonly run?: string; readonly if?: string; readonly env?: Env }[];
+    readonly "runs-on": readonly string[];
+    readonly "timeout-minutes"?: number;
+    readonly steps: readonly {
+        readonly run?: string;
+        readonly if?: string;
+        readonly env?: Env;
+        readonly "timeout-minutes"?: number;
+    }[];
 }
 
 interface GitLabJob {
     readonly resource_group: string;
     readonly interruptible: boolean;
+    readonly tags: readonly string[];
+    readonly timeout?: string;
+    readonly variables?: Env;
     readonly script: readonly string[];
     readonly after_script?: readonly string[];
 }
@@ -41,7 +54,9 @@ const { jobs: GITHUB, defaults } = parse(textOf("ec2-nodes", ".github/workflows/
     readonly jobs: Record<JobName, GitHubJob>;
     readonly defaults?: { readonly run: { readonly shell?: string } };
 };
-const GITLAB = parse(textOf("ec2-nodes", ".gitlab-ci.yml")) as Record<JobName, GitLabJob>;
+const GITLAB = parse(textOf("ec2-nodes", ".gitlab-ci.yml")) as Record<JobName, GitLabJob> & {
+    readonly variables: Readonly<Record<string, string | { readonly expand?: boolean }>>;
+};
 
 /** `aws s3 cp`, from standard input or with the one filter that the workflows use. */
 const AWS = `to=$RUNNER/\${4#s3://}
@@ -55,6 +70,7 @@ const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 class Runner {
     readonly folder = mkdtempSync(join(tmpdir(), "pulumi-mke-runner-"));
+    private jobId = 0;
 
     constructor(private readonly shell: Shell) {
         for (const name of ["bin", "bucket"]) mkdirSync(this.file(name));
@@ -78,7 +94,10 @@ class Runner {
     /** Returns whether the job succeeded. */
     async github(job: JobName, inputs: Inputs = {}): Promise<boolean> {
         const expand = (text: string): string =>
-            text.replace("${{ inputs.remove_unreachable }}", () => inputs.remove_unreachable ?? "");
+            text.replace(/\$\{\{ inputs\.(\w+) }}/g, (_, name: keyof Inputs) => String(inputs[name] ?? ""));
+        const RUNNER_TEMP = mkdtempSync(this.file("temp-"));
+        const GITHUB_ENV = this.file("env");
+        writeFileSync(GITHUB_ENV, "");
         let isOk = true;
         for (const { run, env = {}, if: condition = "success()" } of GITHUB[job].steps) {
             const conditions: Record<string, boolean> = {
@@ -88,16 +107,28 @@ class Runner {
             };
             if (run === undefined || !(conditions[condition] ?? assert.fail(condition))) continue;
             const expanded = Object.fromEntries(Object.entries(env).map(([name, value]) => [name, expand(value)]));
-            if (!(await this.step(expand(run), expanded, defaults?.run.shell === "bash"))) isOk = false;
+            const exported = [...this.read("env").matchAll(/^(\w+)=(.*)$/gm)].map(
+                ([, name = "", value = ""]) => [name, value] as const,
+            );
+            const all = { RUNNER_TEMP, GITHUB_ENV, ...Object.fromEntries(exported), ...expanded };
+            if (!(await this.step(expand(run), all, defaults?.run.shell === "bash"))) isOk = false;
         }
+        rmSync(RUNNER_TEMP, { recursive: true });
         return isOk;
     }
 
-    async gitlab(job: JobName, { unlock = false, remove_unreachable = "" }: Inputs = {}): Promise<boolean> {
+    async gitlab(
+        job: JobName,
+        { unlock = false, remove_unreachable = "", accept_degraded = "" }: Inputs = {},
+    ): Promise<boolean> {
+        const { PULUMI_HOME: home } = GITLAB.variables;
+        this.jobId += 1;
         const env = {
+            ...(typeof home === "string" && { PULUMI_HOME: this.file(home.replace("$CI_JOB_ID", `${this.jobId}`)) }),
             CI_PIPELINE_SOURCE: "web",
             UNLOCK: `${unlock}`,
             PULUMI_MKE_REMOVE_UNREACHABLE: remove_unreachable,
+            PULUMI_MKE_ACCEPT_DEGRADED: accept_degraded,
         };
         const { script, after_script = [] } = GITLAB[job];
         const isOk = await this.step(script.join("\n"), env);
@@ -124,6 +155,31 @@ describe("the CI workflows of ec2-nodes", () => {
         assert.deepEqual([GITHUB.up.concurrency["cancel-in-progress"], GITLAB.up.interruptible], [false, false]);
         assert.notEqual(GITHUB.up.concurrency.group, GITHUB.preview.concurrency.group);
         assert.notEqual(GITLAB.up.resource_group, GITLAB.preview.resource_group);
+    });
+
+    it("keep pull requests off the runners of prod", () => {
+        const shared = (one: readonly string[], other: readonly string[]) =>
+            one.every((label) => other.includes(label)) || other.every((label) => one.includes(label));
+        assert.equal(shared(GITHUB.up["runs-on"], GITHUB.preview["runs-on"]), false);
+        assert.equal(shared(GITLAB.up.tags, GITLAB.preview.tags), false);
+    });
+
+    it("end the update early enough to upload its backups before the job's timeout", () => {
+        const minutesOf = (duration = ""): number => {
+            const [, hours = 0, minutes = 0] = /^(?=.)(?:(\d+)h)?(?:(\d+)m)?$/.exec(duration) ?? assert.fail(duration);
+            return Number(hours) * 60 + Number(minutes);
+        };
+        const { timeout, variables = {} } = GITLAB.up;
+        const scripts =
+            minutesOf(variables["RUNNER_SCRIPT_TIMEOUT"]) + minutesOf(variables["RUNNER_AFTER_SCRIPT_TIMEOUT"]);
+        assert.ok(scripts < minutesOf(timeout));
+        const update = GITHUB.up.steps.find(({ run }) => run?.includes("pulumi up"));
+        assert.ok((update?.["timeout-minutes"] ?? Infinity) + 15 <= (GITHUB.up["timeout-minutes"] ?? 0));
+    });
+
+    it("do not let GitLab expand a list of hosts", () => {
+        for (const name of ["PULUMI_MKE_REMOVE_UNREACHABLE", "PULUMI_MKE_ACCEPT_DEGRADED"])
+            assert.equal(objectOrEmpty(GITLAB.variables[name])["expand"], false, name);
     });
 
     for (const service of ["github", "gitlab"] as const) {
@@ -170,12 +226,53 @@ describe("the CI workflows of ec2-nodes", () => {
                 assert.deepEqual([calls(), runner.read("hosts")], [["cancel --yes", UP, CLEAR], hosts]);
             });
 
+            it("pass the nodes to accept on as text", async () => {
+                const nodes = `w1,"$(echo a)" '\`echo b\`'; c`;
+                installPulumi('printf %s "$PULUMI_MKE_ACCEPT_DEGRADED" >nodes');
+                assert.ok(await runner[service]("up", { accept_degraded: nodes }));
+                assert.equal(runner.read("nodes"), nodes);
+            });
+
+            it("leave no saved token on the runner, even if the job fails", async () => {
+                for (const [job, status] of [
+                    ["up", 0],
+                    ["up", 1],
+                    ["preview", 1],
+                ] as const) {
+                    const save =
+                        'home=${PULUMI_HOME:-$RUNNER/.pulumi}; mkdir -p "$home"; touch "$home/credentials.json"';
+                    runner.install({ pulumi: `${save} && echo "$home" >home; exit ${status}` });
+                    assert.equal(await runner[service](job), status === 0);
+                    assert.ok(runner.read("home").startsWith(runner.folder));
+                    assert.equal(existsSync(runner.read("home").trim()), false, job);
+                }
+            });
+
             it("fail if the preview fails", async () => {
                 runner.install({ pulumi: 'echo "$1 $2" >>calls; exit 1' });
                 assert.deepEqual([await runner[service]("preview"), calls()], [false, ["preview --refresh"]]);
             });
         });
     }
+});
+
+describe("every example workflow", () => {
+    const testedCli = /CLI (\d+\.\d+\.\d+)/.exec(readFileSync(join(root, "docs/installation.md"), "utf8"))?.[1];
+    for (const [example, file] of [
+        ["ec2-nodes", ".github/workflows/pulumi.yml"],
+        ["ec2-nodes", ".gitlab-ci.yml"],
+        ["drift-job", ".github/workflows/drift.yml"],
+        ["drift-job", ".gitlab-ci.yml"],
+        ["pull-request", ".github/workflows/preview.yml"],
+    ] as const)
+        it(`pins the tested CLI, and gives it a home for one job: ${example}/${file}`, () => {
+            const text = textOf(example, file);
+            const installs = text.matchAll(
+                /pulumi\/(?:actions@v\d+\s+with: { pulumi-version: |pulumi(?:-nodejs)?:)?([\d.]*)/g,
+            );
+            assert.deepEqual(new Set([...installs].map(([, version]) => version)), new Set([testedCli]));
+            assert.match(text, /PULUMI_HOME[:=].*(RUNNER_TEMP|runner\.temp|CI_JOB_ID)/);
+        });
 });
 
 describeEngine(

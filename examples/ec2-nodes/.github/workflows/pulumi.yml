@@ -12,6 +12,9 @@ on:
       remove_unreachable:
         description: Dead hosts to remove from the cluster, separated by commas
         type: string
+      accept_degraded:
+        description: Nodes whose checks are waived, separated by commas. Their volumes and workloads may be lost
+        type: string
 permissions:
   contents: read
 env:
@@ -25,25 +28,29 @@ jobs:
     # The job runs the pull request's code with the stack's SSH keys: no forks, and only after approval.
     if: github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name == github.repository
     environment: preview
-    # Must reach port 22 of every host.
-    runs-on: self-hosted
+    # Ephemeral runners that run no other kind of job. They must reach port 22 of every host.
+    runs-on: [self-hosted, preview]
     concurrency:
       group: preview-${{ github.event.pull_request.number }}
       cancel-in-progress: true
     env:
       PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
     steps:
+      # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
+      - run: echo "PULUMI_HOME=$RUNNER_TEMP/pulumi" >>"$GITHUB_ENV"
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22, cache: npm }
       - uses: pulumi/actions@v6
+        with: { pulumi-version: 3.274.1 }
       - run: npm ci
       - run: pulumi preview --refresh --diff --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
 
   up:
     if: github.event_name != 'pull_request' && github.ref == 'refs/heads/main'
     environment: prod
-    runs-on: self-hosted
+    runs-on: [self-hosted, prod]
+    timeout-minutes: 360
     # A later run waits for this one. GitHub keeps only the newest waiting run, so a push drops a waiting manual run.
     concurrency:
       group: up-prod
@@ -52,12 +59,15 @@ jobs:
       PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
       BACKUP_BUCKET: ${{ vars.BACKUP_BUCKET }}
     steps:
+      # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
+      - run: echo "PULUMI_HOME=$RUNNER_TEMP/pulumi" >>"$GITHUB_ENV"
       - uses: actions/checkout@v4
         # The newest commit, also when an old run is repeated: its program would erase the nodes added since.
         with: { ref: main }
       - uses: actions/setup-node@v4
         with: { node-version: 22, cache: npm }
       - uses: pulumi/actions@v6
+        with: { pulumi-version: 3.274.1 }
       - run: npm ci
       - name: Check that backups can be stored
         run: date | aws s3 cp - "s3://${BACKUP_BUCKET:?}/$PULUMI_STACK/last-run"
@@ -65,12 +75,16 @@ jobs:
       - name: Release the stack's lock
         if: inputs.unlock
         run: pulumi cancel --yes
-      # Without `exec`, only the shell would get the signal that cancels the job.
+      # Without `exec`, only the shell would get the signal that cancels the job. GitHub kills Pulumi 10 s after it.
       - name: Update
+        # Leaves time for the upload.
+        timeout-minutes: 330
         run: exec pulumi up --refresh --yes --non-interactive
         env:
-          # Passed as a variable, so that no shell interprets the text.
+          # Passed as variables, so that no shell interprets the text.
           PULUMI_MKE_REMOVE_UNREACHABLE: ${{ inputs.remove_unreachable }}
+          PULUMI_MKE_ACCEPT_DEGRADED: ${{ inputs.accept_degraded }}
+      # After a cancellation, GitHub allows this step 5 minutes.
       - name: Store the encrypted backups
         if: always()
         run: test ! -d backups || aws s3 cp backups "s3://$BACKUP_BUCKET/$PULUMI_STACK/" --recursive --exclude '*' --include '*.age'

@@ -7,13 +7,14 @@ jobs:
     # The job runs the pull request's code with the stack's SSH keys: no forks, and only after approval.
     if: github.event.pull_request.head.repo.full_name == github.repository
     environment: preview
-    # Must reach port 22 of every host.
-    runs-on: self-hosted
+    # Ephemeral runners that run no other kind of job. They must reach port 22 of every host.
+    runs-on: [self-hosted, preview]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22, cache: npm }
       - uses: pulumi/actions@v6
+        with: { pulumi-version: 3.274.1 }
       - run: npm ci
       - run: pulumi preview --diff --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
         # An explicit bash sets pipefail, so a failed preview fails the job.
@@ -22,3 +23,5 @@ jobs:
           PULUMI_MKE_PREVIEW: live
           PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
           PULUMI_STACK: prod
+          # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
+          PULUMI_HOME: ${{ runner.temp }}/pulumi

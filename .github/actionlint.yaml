@@ -1,0 +1,3 @@
+# The runners of the workflows in examples/.
+self-hosted-runner:
+  labels: [preview, prod]
