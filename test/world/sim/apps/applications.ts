@@ -3,6 +3,8 @@ import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, type ObjectMeta, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import { TIMING } from "../timing";
 import { App } from "./app";
+import { BarePods } from "./bare-pods";
+import { Images } from "./images";
 import { type AppOptions, type Labels, nodeOf } from "./manifests";
 import { NodeMetadata } from "./node-metadata";
 import type { AppPod } from "./pod";
@@ -17,6 +19,10 @@ export class Applications {
      * labelled immediately.
      */
     driverSeconds = 0;
+    /** An admission webhook for the pods that clients create. It may change the pod, or throw a `StatusError`. */
+    admitPod: ((pod: KubeObject, request: { readonly isDryRun: boolean }) => void) | undefined;
+    readonly images: Images;
+    readonly barePods: BarePods;
     private readonly nodeMetadata: NodeMetadata;
     /**
      * Idle applications with their Node names. The loop skips these until one of their objects or Nodes changes,
@@ -31,6 +37,8 @@ export class Applications {
 
     constructor(private readonly cluster: SimCluster) {
         this.nodeMetadata = new NodeMetadata(cluster);
+        this.images = new Images(cluster);
+        this.barePods = new BarePods(cluster);
     }
 
     /** Creates an application. Its first pods are Ready immediately if they can run. */
@@ -38,6 +46,7 @@ export class Applications {
         return this.cluster.world.runAtomically(() => {
             this.start();
             this.nodeMetadata.installDriver(options);
+            if (options.pullSecret !== undefined) this.images.secrets.set(options.name, options.pullSecret);
             const app = new App(this.cluster, options);
             this.all.push(app);
             this.byName.set(options.name, [...(this.byName.get(options.name) ?? []), app]);
@@ -110,6 +119,8 @@ export class Applications {
             managed.pod.object = object;
             if (change === "deleted") managed.app.pods = managed.app.pods.filter((pod) => pod !== managed.pod);
         }
+        if (resource === RESOURCES.pods && change === "created") this.barePods.add(object);
+        if (resource === RESOURCES.pods && change === "deleted") this.images.cancelPullsOf(object);
         if (resource === RESOURCES.nodes && change === "deleted") this.finalizeNode(object);
         if (this.isReconcileQueued || resource === RESOURCES.leases) return;
         this.isReconcileQueued = true;
@@ -129,6 +140,7 @@ export class Applications {
         if (!etcd.isAvailable) return;
         this.nodeMetadata.sync({ driverSeconds: this.driverSeconds });
         const nodes = store.list(RESOURCES.nodes);
+        this.barePods.sync();
         this.wakeAppsOnChangedNodes(nodes);
         for (const app of this.all) {
             if (this.settled.has(app)) {

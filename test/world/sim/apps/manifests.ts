@@ -61,6 +61,9 @@ export interface AppOptions {
     readonly cpu?: number;
     readonly nodeSelector?: Labels;
     readonly runtimeClassName?: string;
+    readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
+    /** The name of a pull secret, without which the registry refuses the image. */
+    readonly pullSecret?: string;
     /** The directory of a `hostPath` volume. Default: one in /var/lib with the application's name. */
     readonly hostPath?: string;
     /** The keys of the taints that the pods tolerate. */
@@ -90,6 +93,7 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
         name: "main",
         // Siblings such as `db-a` and `db-b` are replicas of one program.
         image: options.parent ? name.replace(/-\w\d?$/, "") : name,
+        imagePullPolicy: options.imagePullPolicy,
         resources: { requests: { cpu: `${cpu * 1000}m` } },
         volumeMounts: volume && [{ name: "data", mountPath: "/data" }],
         readinessProbe: readiness === "probe" ? { httpGet: { path: "/readyz", port: 8000 } } : undefined,
@@ -107,6 +111,7 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
         tolerations: kind === "DaemonSet" ? [{ operator: "Exists" }] : tolerations,
         nodeSelector,
         runtimeClassName: options.runtimeClassName,
+        imagePullSecrets: options.pullSecret === undefined ? undefined : [{ name: options.pullSecret }],
         volumes: volume && [{ name: "data", ...volumeSource(options, claimName) }],
         affinity: antiAffinity === true ? { podAntiAffinity: onePodPerNode } : undefined,
         topologySpreadConstraints: spread === undefined ? undefined : [spreadConstraint],

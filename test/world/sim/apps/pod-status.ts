@@ -52,6 +52,14 @@ export function scheduledStatus({ ready, waiting }: ContainerState, times: PodTi
     });
 }
 
+/** A container that has exited at once, several times. */
+export function crashLoopStatus(times: PodTimes): Record<string, unknown> {
+    const waiting = { reason: "CrashLoopBackOff", message: "back-off restarting failed container=main" };
+    const terminated = { exitCode: 1, reason: "Error", startedAt: times.startTime, finishedAt: times.startTime };
+    const container = { name: "main", ready: false, restartCount: 2, state: { waiting }, lastState: { terminated } };
+    return { ...scheduledStatus({ ready: false }, times), containerStatuses: [container] };
+}
+
 export function unschedulableStatus(message: string): Record<string, unknown> {
     return { phase: "Pending", conditions: [{ ...SCHEDULED, status: "False", reason: "Unschedulable", message }] };
 }

@@ -6,12 +6,22 @@ import type { SimHost } from "../model/host";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
 import { completeDeletion, gracePeriodOf, hasExited, markTerminating } from "./deletion";
+import { CREATING } from "./images";
 import { type AppOptions, isActive, nodeOf } from "./manifests";
-import { type ContainerState, type PodTimes, scheduledStatus, SUCCEEDED_STATUS, type WaitingState } from "./pod-status";
+import { reportEvent } from "./pod-events";
+import {
+    type ContainerState,
+    crashLoopStatus,
+    type PodTimes,
+    scheduledStatus,
+    SUCCEEDED_STATUS,
+    type WaitingState,
+} from "./pod-status";
 
 type Status = Record<string, unknown>;
 
 const CNI_PODS = ["kube-router", "calico-node"];
+const MOUNT_RETRY_SECONDS = 30;
 
 export class AppPod {
     /** The Node that a DaemonSet has created this pod for. */
@@ -19,6 +29,7 @@ export class AppPod {
     /** A standby pod runs, but is not Ready until it becomes the leader. */
     isStandby = false;
     private times: PodTimes = {};
+    private nextMountAt = 0;
     private container: { readonly host: SimHost; readonly bootCount: number; readyAt: number } | undefined;
     /** The simulated time since which each condition of `hasLasted` has held. */
     private readonly conditionStarts = new Map<string, number>();
@@ -68,7 +79,8 @@ export class AppPod {
     }
 
     /** Applies the next step of the pod's lifecycle. A new container becomes Ready after `startSeconds`. */
-    sync({ name, kind, shutdownSeconds, runSeconds = Infinity }: AppOptions, startSeconds: number): void {
+    sync(options: AppOptions, startSeconds: number): void {
+        const { name, kind, shutdownSeconds, runSeconds = Infinity } = options;
         const { store, kubelets, world, apps } = this.cluster;
         const nodeName = nodeOf(this.object);
         if (nodeName === undefined) return this.deleteIfTerminating();
@@ -89,7 +101,12 @@ export class AppPod {
         const finishesAt = (this.container?.readyAt ?? Infinity) + runSeconds;
         if (this.isRunning && world.clock.now >= finishesAt) return this.setStatus(SUCCEEDED_STATUS);
         const { host } = kubelet;
-        const waiting = this.isRunning ? undefined : startFailure(host, name);
+        const waiting = this.isRunning ? undefined : this.findObstacle(host, options);
+        if (!this.isRunning && waiting === undefined && host.crashingImages.has(name)) {
+            this.times = { startTime: this.cluster.now(), ...this.times };
+            this.setStatus(crashLoopStatus(this.times));
+            return;
+        }
         if (!this.isRunning && waiting === undefined) {
             this.container = { host, bootCount: host.bootCount, readyAt: world.clock.now + startSeconds };
             this.times = { ...this.times, startedAt: this.cluster.now() };
@@ -127,6 +144,24 @@ export class AppPod {
         setStatus(this.cluster, RESOURCES.pods, this.object, status);
     }
 
+    /** Why the host cannot start the container yet. The kubelet mounts the volumes, creates the sandbox, and then pulls. */
+    private findObstacle(host: SimHost, { name, volume, imagePullPolicy }: AppOptions): WaitingState | undefined {
+        const { cluster, object } = this;
+        if (volume !== undefined && host.mountError !== undefined) {
+            const message = `MountVolume.SetUp failed for volume "data" : ${host.mountError}`;
+            if (cluster.world.clock.now < this.nextMountAt) return CREATING;
+            this.nextMountAt = cluster.world.clock.now + MOUNT_RETRY_SECONDS;
+            reportEvent(cluster, object, { reason: "FailedMount", message });
+            return CREATING;
+        }
+        if (lacksPodNetwork(host)) return CREATING;
+        return cluster.apps.images.ensure(
+            object,
+            { name: "main", image: name, ...(imagePullPolicy && { imagePullPolicy }) },
+            host,
+        );
+    }
+
     private reportStatus(state: ContainerState): void {
         if (this.times.startTime === undefined || state.ready !== isReady(this.object.status)) {
             const now = this.cluster.now();
@@ -152,12 +187,8 @@ export class AppPod {
     }
 }
 
-/** Returns the reason why the host cannot start a container of this image, if there is one. */
-function startFailure({ cniError, missingImages }: SimHost, image: string): WaitingState | undefined {
-    if (cniError !== undefined || CNI_PODS.some((name) => missingImages.has(name)))
-        return { reason: "ContainerCreating" };
-    if (!missingImages.has(image)) return undefined;
-    return { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` };
+export function lacksPodNetwork({ cniError, missingImages }: SimHost): boolean {
+    return cniError !== undefined || CNI_PODS.some((name) => missingImages.has(name));
 }
 
 /** Writes the status only if it has changed, because every write triggers another reconciliation. */

@@ -66,7 +66,8 @@ export function enableSandboxes(cluster: SimCluster): void {
 
 function startSandbox(cluster: SimCluster, pod: KubeObject): void {
     const { name, namespace } = pod.metadata;
-    if (cluster.store.get(RESOURCES.pods, name, namespace) === undefined) return;
+    const current = cluster.store.get(RESOURCES.pods, name, namespace);
+    if (current === undefined || current.status !== undefined) return;
     const kubelet = cluster.kubelets.get(String(pod.spec?.["nodeName"]));
     const retry = (): void => void cluster.world.clock.after(POD_RETRY_SECONDS, () => startSandbox(cluster, pod));
     if (kubelet?.running !== true) return retry();

@@ -95,6 +95,12 @@ export class SimHost {
      * DaemonSet or application.
      */
     readonly missingImages = new Set<string>();
+    /** The time that an application's image takes to pull. */
+    pullSeconds = 0;
+    /** The applications whose containers exit at once on this host. */
+    readonly crashingImages = new Set<string>();
+    /** If set, mounting an application's volume fails with this message. */
+    mountError: string | undefined;
     containerd: Containerd | undefined;
     /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;

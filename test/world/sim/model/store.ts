@@ -50,6 +50,7 @@ export const RESOURCES = {
     namespaces: builtIn("v1", "namespaces", "Namespace", "Cluster"),
     nodes: builtIn("v1", "nodes", "Node", "Cluster"),
     pods: builtIn("v1", "pods", "Pod", "Namespaced"),
+    events: builtIn("v1", "events", "Event", "Namespaced"),
     configMaps: builtIn("v1", "configmaps", "ConfigMap", "Namespaced"),
     services: builtIn("v1", "services", "Service", "Namespaced"),
     secrets: builtIn("v1", "secrets", "Secret", "Namespaced"),

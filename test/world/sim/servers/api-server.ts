@@ -5,7 +5,7 @@ import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
 import { EtcdError, GRPC } from "../model/etcd";
 import type { SimHost } from "../model/host";
-import { RESOURCES } from "../model/store";
+import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimWorld } from "../model/world";
 import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
@@ -19,7 +19,7 @@ import { memoized } from "../model/memoized";
 
 /** These fields are stored in simulated time. Responses convert them, because clients compare them with real clocks. */
 const TIME_FIELDS =
-    /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt|finishedAt)":")([^"]*)/g;
+    /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastTimestamp|lastHeartbeatTime|startTime|startedAt|finishedAt)":")([^"]*)/g;
 
 const FAILURES = {
     429: new StatusError(429, "TooManyRequests", "Too many requests, please try again later."),
@@ -117,6 +117,11 @@ export class ApiServers {
         const target = parseTarget(cluster, request.path);
         if (target === undefined)
             throw new StatusError(404, "NotFound", "the server could not find the requested resource");
+        if (request.method === "POST" && target.resource === RESOURCES.pods && target.name === undefined) {
+            const isDryRun = request.query.has("dryRun");
+            cluster.apps.admitPod?.(request.body as KubeObject, { isDryRun });
+            if (isDryRun) return { status: 201, content: request.body as KubeObject };
+        }
         if (request.query.has("dryRun")) return { status: 201, content: {} };
         if (request.method !== "GET") {
             const values = { body: JSON.stringify(request.body ?? null) };
