@@ -10,20 +10,24 @@ import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
 import { leaveEffect } from "./leave";
 import { moveEffect } from "./move";
+import { pullEffect } from "./pull";
 import { settingsEffect } from "./settings";
 import { softTaintEffect } from "./soft-taint";
+import { steeringTaintEffect } from "./steering-taint";
 import { turnEffect } from "./turn";
 import { withdrawalEffect } from "./withdrawal";
 import { workloadsEffect } from "./workloads";
 
 /** In the reverse of the order in which an operation causes them. */
 const EFFECTS: readonly Effect[] = [
+    steeringTaintEffect,
     leaveEffect,
     moveEffect,
     cordonEffect,
     softTaintEffect,
     workloadsEffect,
     withdrawalEffect,
+    pullEffect,
     settingsEffect,
     turnEffect,
 ];

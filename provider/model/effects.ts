@@ -4,7 +4,17 @@ import type { Drift } from "./drift";
 import type { OperationRecord } from "./host";
 import type { Role } from "./inputs";
 
-export type EffectKind = "leave" | "cordon" | "move" | "withdrawal" | "soft-taint" | "workloads" | "settings" | "turn";
+export type EffectKind =
+    | "leave"
+    | "cordon"
+    | "move"
+    | "withdrawal"
+    | "soft-taint"
+    | "workloads"
+    | "settings"
+    | "turn"
+    | "pull"
+    | "steering-taint";
 
 export interface OpenEffect {
     readonly kind: EffectKind;

@@ -2,7 +2,7 @@
  * The removal of a controller or a worker. A drain can be undone, but leaving etcd and resetting the host cannot. So the
  * node leaves only after its workloads have recovered elsewhere (safety.md 38):
  *
- * check → drain, beside `hooks.leaveBalancer` → wait for recovery → `hooks.beforeStop` → check again ║ leave → finish
+ * check → pull → drain, beside `hooks.leaveBalancer` → wait for recovery → `hooks.beforeStop` → check again ║ leave → finish
  *
  * A failure or Ctrl-C before ║ returns the node to service: the Node is uncordoned, and the user's `hooks.afterStart`
  * commands undo those two hooks.
@@ -21,6 +21,7 @@ import { undoRemovalRecord } from "../stages/record-operation";
 import { action } from "../stages/stage";
 import { checkRoomAfterHook } from "../stages/workloads/check-losses";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
+import { pullImagesAhead } from "../stages/workloads/pull-images";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
 import { awaitServiceBalancers } from "../stages/workloads/service-balancers";
 import { awaitSynced } from "../stages/workloads/synced";
@@ -72,6 +73,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
         if (drainSlot) await awaitServiceBalancers(operation);
         await runRemovalPhaseChecks(operation, removal, "drain");
+        if (drainSlot) await pullImagesAhead(operation);
         await runSteps(operation, sequence.begin);
 
         phase = "draining";

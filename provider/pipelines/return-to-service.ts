@@ -10,6 +10,7 @@ import { runAfterStart } from "../stages/hooks";
 import type { HostContext, Operation, HostOperation } from "../stages/operation";
 import { stage, action } from "../stages/stage";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
+import { putBackStuckPods } from "../stages/workloads/put-back";
 import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
@@ -56,10 +57,12 @@ export async function returnToServiceOnError(
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
         if (node !== undefined) await settleEffects(operation, "failed");
-        await waitForHook();
         const isDown = node !== undefined && !hasWorkingKubelet(node);
+        const notes = node === undefined || isDown ? [] : await putBackStuckPods(operation, error);
+        await waitForHook();
         await returnToService(operation, { ...outOfService, isDrained: false, ...(isDown && { clearRecord: [] }) });
-        const reported = await blameLostTargets(operation, error);
+        const blamed = await blameLostTargets(operation, error);
+        const reported = notes.reduce((withNotes, note) => withNotes.withAddedAdvice(note), blamed);
         if (isDown)
             return reported.withAddedAdvice({ effect: `Node ${nodeName} stays cordoned, because it is NotReady.` });
         if (node?.unschedulable !== true) return reported;

@@ -43,6 +43,8 @@ class ClusterMemory {
         softTaints: new Map(),
         cordonedNames: new Set(),
         runningDrains: new Map(),
+        runningPulls: new Set(),
+        avoidedNodes: new Map(),
     };
     readonly withdrawals: WithdrawalReceipts = new Map();
     readonly backups: RunBackups = {};

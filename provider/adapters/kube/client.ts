@@ -43,6 +43,7 @@ import {
 import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
 import { HelmClient } from "./helm";
+import { PodStartClient } from "./pod-starts";
 import { SystemClient } from "./system";
 import { KubeTransport } from "./transport";
 import { WorkloadClient } from "./workloads";
@@ -111,6 +112,7 @@ class KubeClient implements Kube {
     readonly system: SystemClient;
     readonly helm: HelmClient;
     readonly workloads: WorkloadClient;
+    readonly podStarts: PodStartClient;
     readonly certificates: CertificateClient;
 
     constructor(private readonly transport: KubeTransport) {
@@ -120,6 +122,7 @@ class KubeClient implements Kube {
         this.mke = new MkeClient(this.requester);
         this.storage = new StorageClient(this.requester);
         this.workloads = new WorkloadClient(this.requester);
+        this.podStarts = new PodStartClient(this.requester);
         this.system = new SystemClient(this.requester);
         this.helm = new HelmClient(this.requester);
         this.certificates = new CertificateClient(this.requester, transport.address);

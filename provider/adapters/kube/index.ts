@@ -13,6 +13,7 @@ import type { StackObject } from "../../model/machine/manifest-files";
 import type { RawObject } from "../../model/raw-object";
 import type { BalancedService } from "../../model/drains/balanced-service";
 import type { SelectorRequirement } from "../../model/drains/selector";
+import type { PodEvent, PullPod, PullSpec, WaitingContainer } from "../../model/drains/pod-start";
 import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
 import type {
     DaemonSet,
@@ -95,6 +96,7 @@ export interface Kube {
     readonly system: KubeSystem;
     readonly helm: KubeHelm;
     readonly workloads: KubeWorkloads;
+    readonly podStarts: KubePodStarts;
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
     dynamicConfig(): Promise<unknown>;
@@ -203,6 +205,20 @@ export interface KubeWorkloads {
     runtimeHandlers(): Promise<ReadonlyMap<string, string>>;
     /** True if a pod or a claim matches. Without a namespace, all are searched. */
     hasMatch(namespace: string | undefined, selector: readonly SelectorRequirement[]): Promise<boolean>;
+}
+
+/** What a kubelet needs in order to start a pod, and what it reports meanwhile. */
+export interface KubePodStarts {
+    /** Undefined if the pod is missing. */
+    pullSpecOf(pod: ObjectName): Promise<PullSpec | undefined>;
+    /** The image names in the Node's status. By default, a kubelet lists only its 50 largest images. */
+    imagesOn(nodeName: string): Promise<readonly string[]>;
+    /** Returns false if admission has altered the pod's containers. */
+    createPullPod(pod: PullPod, options: { readonly isDryRun: boolean }): Promise<boolean>;
+    /** Includes init containers. Undefined if the pod is missing or has finished. */
+    waitingContainersOf(pod: ObjectName): Promise<readonly WaitingContainer[] | undefined>;
+    /** The API server reads all events of the namespace for this. */
+    eventsOf(pod: ObjectName & { readonly uid?: string }): Promise<readonly PodEvent[]>;
 }
 
 export interface VolumeAttachment {

@@ -121,6 +121,13 @@ export class KubeRequester {
         await sendOrThrow(this.transport, { method, path, headers, body: JSON.stringify(content) });
     }
 
+    /** Creates an object from raw JSON, and parses the object that the server has admitted. */
+    createRaw<T>(path: string, content: unknown, parse: Parse<T>): Promise<T> {
+        const headers = { "Content-Type": "application/json" };
+        const request = { method: "POST", path, headers, body: JSON.stringify(content) } as const;
+        return this.request(async () => parse(JSON.parse((await sendOrThrow(this.transport, request)).text)));
+    }
+
     /** Passes each line of a successful response to `onLine` as it arrives, until `onLine` returns true. */
     async readLines(path: string, onLine: LineHandler): Promise<void> {
         await this.transport.send({ method: "GET", path, onLine });

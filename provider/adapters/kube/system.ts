@@ -13,6 +13,7 @@ import {
     type ClusterDns,
     type SystemRollout,
 } from "../../model/checks/system-pods";
+import { PULL_LABEL } from "../../model/drains/pod-start";
 import { labelRequirements, parseSelectorRequirements } from "./budgets";
 import { CONFLICT } from "./errors";
 import { STACK_LABEL, listSystemRollouts, readClusterDns } from "./k0s-components";
@@ -109,6 +110,8 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const daemonSet = owners.find((owner) => owner.string("kind") === "DaemonSet")?.string("name");
     if (pod.object("metadata").requiredString("namespace") !== NAMESPACE && daemonSet === undefined) return undefined;
     const { name: podName, namespace, phase, mirror, labels, deleting, ready = false } = parsePod(json);
+    // A pull pod fails by design.
+    if (labels?.[PULL_LABEL] !== undefined) return undefined;
     const name = qualifyName(namespace, podName);
     const componentLabel = namespace === NAMESPACE ? labels?.[COMPONENT_LABEL] : undefined;
     const isProbePod = componentLabel === PROBE_POD_NAME;

@@ -94,9 +94,10 @@ export function taintId({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
 }
 
-/** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
-export function keepsPodsOff({ key, effect }: NodeTaint): boolean {
-    return effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/");
+/** Ignores `node.kubernetes.io/` taints, which Kubernetes removes, and the steering taint, which any run lifts first. */
+export function keepsPodsOff(taint: NodeTaint): boolean {
+    const { key, effect } = taint;
+    return effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/") && !isSteeringTaint(taint);
 }
 
 export function hasNoTaints({ installFlags }: Pick<NodeSettings, "installFlags">): boolean {
@@ -135,4 +136,12 @@ export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "P
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
     return taints.some(({ key }) => key === DEPARTING_TAINT.key);
+}
+
+const STEERING_TAINT_KEY = "pulumi-mke/putting-back";
+/** Keeps a pod that did not start on a successor off the successors, until it is bound to another Node. */
+export const STEERING_TAINT: NodeTaint = { key: STEERING_TAINT_KEY, effect: "NoSchedule" };
+
+export function isSteeringTaint({ key }: NodeTaint): boolean {
+    return key === STEERING_TAINT.key;
 }

@@ -87,6 +87,9 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         // A later drain of this run restores the taints.
         idle: undoAll,
     },
+    // The operation that causes one of these two also undoes it, whatever its outcome.
+    pull: { locked: undoAbandoned, "locked-to-remove": undoAbandoned },
+    "steering-taint": { locked: undoAbandoned, "locked-to-remove": undoAbandoned },
     workloads: { reverted: ({ canRecover }) => (canRecover === true ? "finish" : "leave") },
     settings: { reverted: endTrial, unrecovered: endTrial },
     // A node that has failed its checks holds the rollout until it passes them.

@@ -1,6 +1,12 @@
 /** What a pod's status shows about its near future: whether to wait for it, and whether to count on it. */
 import type { NodeObject } from "../../model/cluster";
-import { type GracePeriod, hasFinished, type ObservedWorkload, type WorkloadPod } from "../../model/drains/workloads";
+import {
+    type Crash,
+    type GracePeriod,
+    hasFinished,
+    type ObservedWorkload,
+    type WorkloadPod,
+} from "../../model/drains/workloads";
 
 const MINUTE_MS = 60_000;
 const MAX_START_MS = 15 * MINUTE_MS;
@@ -49,23 +55,33 @@ export function staysDown(pod: WorkloadPod, now: number): boolean {
     return crashesAtOnce || now - readySince >= RETRIED_MS;
 }
 
+function hasOutlived({ runningSince = 0 }: WorkloadPod, uptimeMs: number, now: number): boolean {
+    return now - runningSince >= Math.min(2 * uptimeMs + BRIEF_RUN_MS, STABLE_RUN_MS);
+}
+
+/** The repeated crashes that the pod has not got over. */
+function crashLoopsOf(pod: WorkloadPod, now: number): Crash[] {
+    return pod.crashes
+        .filter(({ isRepeated, uptimeMs }) => isRepeated && uptimeMs < STABLE_RUN_MS)
+        .filter(({ uptimeMs }) => pod.isFailing || !hasOutlived(pod, uptimeMs, now));
+}
+
+export function keepsExiting(pod: WorkloadPod, now: number): boolean {
+    return crashLoopsOf(pod, now).length > 0;
+}
+
 /**
  * Treats a pod that is only Ready between two crashes as not Ready. That is a pod that has not yet run twice as long as
  * the crash-looping pods of its owner do. A pod with a claim always counts, because its readiness vouches for data.
  */
 export function discountCrashLoops(workload: ObservedWorkload, now: number): ObservedWorkload {
-    const hasOutlived = ({ runningSince = 0 }: WorkloadPod, uptimeMs: number): boolean =>
-        now - runningSince >= Math.min(2 * uptimeMs + BRIEF_RUN_MS, STABLE_RUN_MS);
     const loops = workload.pods.flatMap((pod) =>
-        pod.crashes
-            .filter(({ isRepeated, uptimeMs }) => isRepeated && uptimeMs < STABLE_RUN_MS)
-            .filter(({ uptimeMs }) => pod.isFailing || !hasOutlived(pod, uptimeMs))
-            .map(({ uptimeMs }) => ({ uptimeMs, ownerName: pod.owner?.name })),
+        crashLoopsOf(pod, now).map(({ uptimeMs }) => ({ uptimeMs, ownerName: pod.owner?.name })),
     );
     const isBetweenCrashes = (pod: WorkloadPod): boolean =>
         pod.state === "ready" &&
         pod.claims.length === 0 &&
-        loops.some(({ uptimeMs, ownerName }) => ownerName === pod.owner?.name && !hasOutlived(pod, uptimeMs));
+        loops.some(({ uptimeMs, ownerName }) => ownerName === pod.owner?.name && !hasOutlived(pod, uptimeMs, now));
     // An ordered StatefulSet goes by the readiness of the moment.
     const discounted = workload.isOrdered === true ? [] : workload.pods.filter(isBetweenCrashes);
     return {

@@ -150,6 +150,30 @@ export function selectNewSuccessors(
     return [direct, ...candidates.filter((node) => node !== direct && (node.createdAt ?? 0) > since)];
 }
 
+/**
+ * The new Nodes of the rollout that replaces `oldNode`: its own successors first, then the Nodes that have joined with
+ * them or have taken over an older Node's resource. `nodes` must hold only the Nodes of one stack.
+ */
+export function selectRunSuccessors(
+    oldNode: NodeObject,
+    successors: readonly Successor[],
+    nodes: readonly NodeObject[],
+    leavingNames: readonly string[],
+): NodeObject[] {
+    const own = selectNewSuccessors(oldNode, successors, nodes);
+    const joinedAt = ({ createdAt = 0 }: NodeObject): number => createdAt;
+    const since = Math.max(Math.min(...own.map(joinedAt)) - SAME_RUN_MS, joinedAt(oldNode));
+    const hasPredecessor = (node: NodeObject): boolean =>
+        nodes.some(
+            (other) =>
+                other.annotations[OWNER_ANNOTATION] === node.annotations[OWNER_ANNOTATION] &&
+                joinedAt(other) < joinedAt(node),
+        );
+    const isNew = (node: NodeObject): boolean =>
+        hasPredecessor(node) || (joinedAt(node) > since && !leavingNames.includes(node.name));
+    return [...own, ...nodes.filter((node) => node.name !== oldNode.name && !own.includes(node) && isNew(node))];
+}
+
 /** The name of the controller that joined last, unless that is `oldName` itself. */
 export function findNewestController({ controlNodes }: ClusterFacts, oldName: string): string | undefined {
     const newest = controlNodes.toSorted((one, other) => (one.createdAt ?? 0) - (other.createdAt ?? 0)).at(-1);

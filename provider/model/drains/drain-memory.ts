@@ -8,6 +8,10 @@ export interface DrainMemory {
     readonly cordonedNames: Set<string>;
     /** The drains that are running under `defaults: "v1"`, by the name of their Node. */
     readonly runningDrains: Map<string, readonly DrainShare[]>;
+    /** The IDs of the drains whose pull pods are in use. */
+    readonly runningPulls: Set<string>;
+    /** By the name of each Node whose pods are being put back: the Nodes that must have the steering taint. */
+    readonly avoidedNodes: Map<string, readonly string[]>;
     /** When the run stops waiting for the load balancers of Services, by `performance.now()`. */
     balancerWaitEndsAt?: number;
 }

@@ -17,6 +17,8 @@ export interface SelectedOptions {
     readonly followsPoolLimit: boolean;
     /** An update's drain steers pods away from the Nodes that are drained later. */
     readonly taintsPendingNodes: boolean;
+    /** A successor pulls the images of a workload's last replica before its eviction. */
+    readonly pullsBeforeEviction: boolean;
     /** A cordoned worker is excluded from the load balancers of Services. */
     readonly leavesCloudBalancers: boolean;
     /** `preview` defaults to "live". */
@@ -45,6 +47,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         protectsStrictly: isV1,
         followsPoolLimit: isV1,
         taintsPendingNodes: isV1,
+        pullsBeforeEviction: isV1,
         leavesCloudBalancers: isV1,
         previewsLive: isV1,
         failsOnObstacles: isV1,

@@ -3,6 +3,7 @@ import { type Deadline, type PollResult, waitFor, type WaitOptions } from "../..
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import { isPinned } from "../../decide/workloads/placement";
 import { replacementTimeLeft, startTimeLeft } from "../../decide/workloads/pod-outlook";
+import { keepsFailingToMount } from "../../decide/workloads/pod-start";
 import type { WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { recoveryAdvice } from "./overrides";
@@ -50,6 +51,9 @@ export async function allowSlowStarts(
         // A pod with `spec.nodeName` seems to be starting even after its Node has been deleted.
         if (handover !== undefined && pod.nodeName === nodeName && isPinned(pod)) continue;
         const timeLeft = Math.max(startTimeLeft(pod, kube.now()), replacementTimeLeft(pod, group, kube.now()));
+        // A mount error is a fault that the pod's status does not show. In a replacement, the old node can end the outage.
+        const mayBeMounting = timeLeft > 0 && !pod.hasStarted && handover?.kind === "replacement";
+        if (mayBeMounting && keepsFailingToMount(await kube.podStarts.eventsOf(pod))) continue;
         deadline.extendTo(Math.min(timeLeft, EXTENSION_MS));
     }
 }

@@ -98,6 +98,13 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             hasMatch: async () => false,
             statefulSetsOf: async () => [],
         },
+        podStarts: {
+            pullSpecOf: () => Promise.resolve(undefined),
+            imagesOn: () => Promise.resolve([]),
+            createPullPod: () => Promise.resolve(false),
+            waitingContainersOf: () => Promise.resolve(undefined),
+            eventsOf: () => Promise.resolve([]),
+        },
         system: {
             podsOn: async () => [],
             hostNetworkPodsOn: () => Promise.resolve([]),

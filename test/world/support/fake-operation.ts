@@ -134,6 +134,8 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
             softTaints: new Map(),
             cordonedNames: new Set(),
             runningDrains: new Map(),
+            runningPulls: new Set(),
+            avoidedNodes: new Map(),
         },
         hasExplicitDrainTimeout: true,
         isForDeadNode: false,

@@ -1,0 +1,55 @@
+/** Which evicted pods return to the old Node after a failed replacement. */
+import type { PodEvent, WaitingContainer } from "../../model/drains/pod-start";
+import { type DrainRecord, type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
+import { discountCrashLoops, keepsExiting } from "./pod-outlook";
+import { describeFault, findMountError, hasProgressed, hasPullError, isUndecided } from "./pod-start";
+import { applyMinReadyTime, readyPods } from "./recovery";
+import { claimsOf } from "./volumes";
+
+/** A mount that hangs causes no event for minutes. */
+const SILENT_MOUNT_MS = 2 * 60_000;
+/** The API server's default. For an older pod, the lack of events proves nothing. */
+const EVENT_TTL_MS = 3_600_000;
+
+export interface StartReport {
+    readonly waiting: readonly WaitingContainer[];
+    readonly events: readonly PodEvent[];
+}
+
+/** The pods that are Ready, and not just between two crashes. */
+export function servingPods(workload: ObservedWorkload, now: number): WorkloadPod[] {
+    return readyPods(discountCrashLoops(applyMinReadyTime(workload, now), now));
+}
+
+/** The pods on a successor of a workload that is down. None if its data no longer is, or may not be, on the old Node. */
+export function selectCandidates(
+    workload: ObservedWorkload,
+    record: DrainRecord,
+    successorNames: readonly string[],
+    now: number,
+): WorkloadPod[] {
+    if (workload.ready === 0 || readyPods(discountCrashLoops(workload, now)).length > 0) return [];
+    const relocated = [...(record.movedClaims ?? []), ...(record.claimsToRecreate ?? [])];
+    if (relocated.some((claim) => claim.workload && workloadName(claim.workload) === workloadName(workload))) return [];
+    const claims = [...record.lostClaims, ...relocated.map(({ namespace, name }) => `${namespace}/${name}`)];
+    return workload.pods.filter(
+        (pod) =>
+            pod.state !== "ended" &&
+            successorNames.includes(pod.nodeName ?? "") &&
+            !claimsOf(pod).some((claim) => claims.includes(claim)),
+    );
+}
+
+/** Why the pod does not start on its Node. Undefined while it is pulling, initialising or running. Not redacted. */
+export function findStartFailure(pod: WorkloadPod, { waiting, events }: StartReport, now: number): string | undefined {
+    const pullError = waiting.find(hasPullError);
+    if (pullError !== undefined) return describeFault(pullError);
+    if (keepsExiting(pod, now) || waiting.some(({ reason }) => reason === "CrashLoopBackOff"))
+        return (pod.isFailing ? pod.problem : undefined) ?? "it keeps exiting";
+    if (pod.hasStarted || !waiting.every(isUndecided)) return undefined;
+    const mountError = findMountError(events);
+    if (mountError !== undefined) return describeFault(mountError);
+    const age = now - (pod.acceptedAt ?? pod.createdAt);
+    const isSilent = pod.claims.length > 0 && !hasProgressed(events) && age >= SILENT_MOUNT_MS && age < EVENT_TTL_MS;
+    return isSilent ? "the kubelet has not mounted its volumes" : undefined;
+}

@@ -1,0 +1,166 @@
+/**
+ * An uncordon helps only Pending pods. A pod that is bound to a successor on which it cannot start stays there, so after
+ * a failed replacement it is deleted while the successors are tainted.
+ */
+import { Deadline, waitFor, type WaitOptions } from "../../basics/deadline";
+import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { findStartFailure, selectCandidates, servingPods } from "../../decide/workloads/put-back";
+import { describePod } from "../../decide/workloads/recovery";
+import { isStillAwaited } from "../../decide/workloads/rules";
+import { withSteeringTaint } from "../../effects/steering-taint";
+import type { NodeObject } from "../../model/cluster";
+import { type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { redactToSingleLine } from "../../model/options/secrets";
+import type { Operation } from "../operation";
+import { loggedStage, retryTransientApiErrors, stage, stageValue } from "../stage";
+import { readDrainRecords } from "./drain-records";
+import { FitReader } from "./fit-reader";
+import { runSuccessorsOf } from "./leaving-nodes";
+import { WorkloadReader } from "./reader";
+
+const PUT_BACK_STAGE = "putting pods back";
+/** A StatefulSet creates the new pod only after the old one's grace period, which is 30 s by default. */
+const BIND_SECONDS = 90;
+const SERVE_SECONDS = 60;
+
+interface StuckWorkload {
+    readonly workload: ObservedWorkload;
+    readonly pods: readonly WorkloadPod[];
+    /** For example, "StatefulSet default/db did not start on w3 (…)". */
+    readonly problem: string;
+    /** Why the old Node cannot take the pods. */
+    readonly misfit: string | undefined;
+}
+
+/**
+ * Call it after the uncordon that follows `error`. Returns a sentence for each workload that was stuck, and throws only
+ * if the lock is lost.
+ */
+export async function putBackStuckPods(operation: Operation, error: MkeError): Promise<Effect[]> {
+    const { handover, nodeName } = operation;
+    if (!(error instanceof TimeoutError) || handover?.kind !== "replacement" || !handover.isServing) return [];
+    try {
+        const { stuck, successors } = await findStuckWorkloads(operation);
+        const movable = stuck.filter(({ misfit }) => misfit === undefined);
+        const results = movable.length === 0 ? [] : await putBack(operation, movable, successors);
+        const left = stuck.flatMap(({ problem, misfit }) =>
+            misfit === undefined ? [] : `${problem}, and stays down, because Node ${nodeName} ${misfit}.`,
+        );
+        return [...results, ...left].map((effect) => ({ effect }));
+    } catch (failure) {
+        if (!(failure instanceof MkeError) || failure instanceof LockError) throw failure;
+        return [{ effect: `Evicted pods may still be down, until the next run puts them back: ${reasonOf(failure)}.` }];
+    }
+}
+
+const findStuckWorkloads = stage(
+    "looking for stuck pods",
+    ({ timeouts }) => timeouts.api,
+    async (operation: Operation) => {
+        const { cluster, inputs, nodeName } = operation;
+        const { kube } = cluster;
+        const [records, nodes] = await Promise.all([readDrainRecords(kube), kube.nodes()]);
+        const record = records.find((one) => one.nodeName === nodeName);
+        const oldNode = findNodeByName(nodes, nodeName);
+        const successors = runSuccessorsOf(operation, nodes);
+        const stuck: StuckWorkload[] = [];
+        if (record === undefined || oldNode === undefined) return stageValue({ stuck, successors });
+        const successorNames = successors.map(({ name }) => name);
+        const fits = new FitReader(kube, nodes);
+        const awaited = record.workloads.filter((workload) => isStillAwaited(inputs.drain, workload));
+        for (const workload of await new WorkloadReader(kube.workloads).observe(awaited)) {
+            const failures = await readFailures(
+                operation,
+                selectCandidates(workload, record, successorNames, kube.now()),
+            );
+            const [first] = failures;
+            if (first === undefined) continue;
+            const cause = redactToSingleLine(first.cause, inputs);
+            stuck.push({
+                workload,
+                pods: failures.map(({ pod }) => pod),
+                problem: `${workloadName(workload)} did not start on ${first.pod.nodeName ?? ""} (${cause})`,
+                misfit: await fits.findMisfit(first.pod, oldNode),
+            });
+        }
+        return stageValue({ stuck, successors });
+    },
+    { retriesApi: true },
+);
+
+async function readFailures(
+    { cluster: { kube } }: Operation,
+    pods: readonly WorkloadPod[],
+): Promise<{ pod: WorkloadPod; cause: string }[]> {
+    const failures: { pod: WorkloadPod; cause: string }[] = [];
+    for (const pod of pods) {
+        const waiting = await kube.podStarts.waitingContainersOf(pod);
+        const events = pod.hasStarted ? [] : await kube.podStarts.eventsOf(pod);
+        const cause = waiting && findStartFailure(pod, { waiting, events }, kube.now());
+        if (cause !== undefined) failures.push({ pod, cause });
+    }
+    return failures;
+}
+
+const putBack = loggedStage(
+    PUT_BACK_STAGE,
+    BIND_SECONDS,
+    async (
+        operation: Operation,
+        stuck: readonly StuckWorkload[],
+        successors: readonly NodeObject[],
+        deadline: Deadline,
+    ) => {
+        const { cluster, heldLock, inputs } = operation;
+        const { kube } = cluster;
+        const reader = new WorkloadReader(kube.workloads);
+        let workloads = stuck.map(({ workload }) => workload);
+        const oldUids = workloads.flatMap(({ pods }) => pods.map(({ uid }) => uid));
+        const newPodsOf = ({ pods }: ObservedWorkload): WorkloadPod[] =>
+            pods.filter(({ uid }) => !oldUids.includes(uid));
+        const waitUntil = (
+            isDone: (workload: ObservedWorkload) => boolean,
+            options: Pick<WaitOptions<undefined>, "deadline" | "isUninterruptible" | "isReversible">,
+        ): Promise<undefined> =>
+            waitFor({
+                ...options,
+                stage: PUT_BACK_STAGE,
+                interval: 500,
+                poll: async () => {
+                    workloads = await reader.observe(workloads);
+                    const pending = workloads.filter((workload) => !isDone(workload)).map(workloadName);
+                    const isOver = pending.length === 0 || options.deadline.expired;
+                    return isOver ? { done: undefined } : { pendingReason: pending.join(", ") };
+                },
+            });
+
+        await heldLock.assertHeld();
+        await withSteeringTaint(operation, successors, async () => {
+            // Not an eviction: a budget may hold a crashing pod, although it has no Ready replica left to protect.
+            for (const pod of stuck.flatMap(({ pods }) => pods))
+                await retryTransientApiErrors(PUT_BACK_STAGE, deadline, () => kube.deletePod(pod, undefined));
+            const isBound = (workload: ObservedWorkload): boolean =>
+                newPodsOf(workload).some(({ nodeName }) => nodeName !== undefined);
+            await waitUntil(isBound, { deadline, isUninterruptible: true });
+        });
+        const serves = (workload: ObservedWorkload): boolean => servingPods(workload, kube.now()).length > 0;
+        // This wait changes nothing, so after Ctrl-C or an error, the latest observation is reported.
+        await waitUntil(serves, { deadline: Deadline.afterSeconds(SERVE_SECONDS), isReversible: true }).catch(
+            (error: unknown) => {
+                if (!(error instanceof MkeError)) throw error;
+            },
+        );
+
+        const sentences = stuck.map(({ problem, workload: before }, index) => {
+            const workload = workloads[index] ?? before;
+            const [serving] = servingPods(workload, kube.now());
+            if (serving !== undefined)
+                return `${problem}. It was put back, and serves again on ${serving.nodeName ?? ""}.`;
+            const [pod] = newPodsOf(workload);
+            const state = pod === undefined ? "no new pod exists" : redactToSingleLine(describePod(pod), inputs);
+            return `${problem}. Its pod was deleted to put it back, but it does not serve yet: ${state}.`;
+        });
+        return stageValue(sentences, `${workloads.filter(serves).length} of ${stuck.length} serve again`);
+    },
+);
