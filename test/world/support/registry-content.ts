@@ -1,6 +1,6 @@
 /** Builds OCI artifacts for the test registries. */
 import { createHash } from "node:crypto";
-import { gzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { Header } from "tar";
 
 /** Content that a registry stores under its digest. */
@@ -38,6 +38,24 @@ export function artifact(...layers: readonly Layer[]): PushedManifest {
     };
     const blobs = [EMPTY, ...layers.map((layer) => blob(layer.content))];
     return { ...jsonBlob(content), mediaType: MANIFEST, blobs, manifests: [] };
+}
+
+/** Builds a container image for linux/amd64 with one layer. */
+export function containerImage(files: Readonly<Record<string, Buffer>>, entrypoint: string): PushedManifest {
+    const layer = blob(tarball(files));
+    const config = jsonBlob({
+        architecture: "amd64",
+        os: "linux",
+        config: { Entrypoint: [entrypoint] },
+        rootfs: { type: "layers", diff_ids: [blob(gunzipSync(layer.content)).digest] },
+    });
+    const content = {
+        schemaVersion: 2,
+        mediaType: MANIFEST,
+        config: { mediaType: "application/vnd.oci.image.config.v1+json", ...descriptor(config) },
+        layers: [{ mediaType: "application/vnd.oci.image.layer.v1.tar+gzip", ...descriptor(layer) }],
+    };
+    return { ...jsonBlob(content), mediaType: MANIFEST, blobs: [config, layer], manifests: [] };
 }
 
 function layerDescriptor({ content, mediaType = "application/octet-stream", title }: Layer): object {

@@ -31,8 +31,16 @@ export interface TestRegistry {
     close(): Promise<void>;
 }
 
-/** Starts a fake that implements the pull API. Like cloud registries, it redirects blob requests to another server. */
-export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
+export interface FakeRegistry extends TestRegistry {
+    /** The `127.0.0.1:port` of the server that has the blobs. */
+    readonly storageName: string;
+}
+
+/**
+ * Starts a fake that implements the pull API. Like cloud registries, it redirects blob requests to another server,
+ * which responds after `delayMsOf` the blob.
+ */
+export async function fakeRegistry(auth: RegistryAuth, delayMsOf = (_blob: Buffer) => 0): Promise<FakeRegistry> {
     const ca = await TestCa.create("registry-ca");
     const keyPair = await ca.issue("CN=registry", ["127.0.0.1"]);
     const content = new Map<string, { readonly type: string; readonly body: Buffer }>();
@@ -40,7 +48,8 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const storage = await serve(keyPair, (request, response) => {
         requests.push(`storage ${authScheme(request)}`);
         const found = content.get(request.url ?? "");
-        response.writeHead(found === undefined ? 404 : 200).end(found?.body);
+        if (found === undefined) response.writeHead(404).end();
+        else setTimeout(() => response.writeHead(200).end(found.body), delayMsOf(found.body)).unref();
     });
     const tokenService = auth === "token" ? await tokenServer(keyPair, () => "the-token") : undefined;
     const registry = await serve(keyPair, (request, response) => {
@@ -65,6 +74,7 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     };
     return {
         name: registry.name,
+        storageName: storage.name,
         ca: ca.cert,
         requests,
         push: async (tag, manifest) => push(tag, manifest),
