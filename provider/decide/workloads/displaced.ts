@@ -34,6 +34,24 @@ export function selectDisplaced(
     });
 }
 
+/** The pods that a running drain has evicted, and whose replacements have no Node yet, as in a StatefulSet. */
+export function selectUnreplaced(
+    workloads: readonly ObservedWorkload[],
+    nodeName: string,
+    context: DisplacementContext,
+): WorkloadPod[] {
+    return workloads.filter(isBuiltIn).flatMap((workload) => {
+        const { pods, replicas = 0 } = workload;
+        const placed = pods.filter((pod) => pod.state !== "ended" && pod.nodeName !== undefined);
+        return pods
+            .filter(
+                (pod) =>
+                    pod.nodeName === nodeName && pod.gracePeriod !== undefined && needsRoom(pod, workload, context),
+            )
+            .slice(0, Math.max(0, replicas - placed.length));
+    });
+}
+
 function needsRoom(pod: WorkloadPod, { controller }: ObservedWorkload, context: DisplacementContext): boolean {
     const { pods, volumes } = treatmentOf(context.drain, pod);
     if (pods !== "evict") return false;

@@ -2,7 +2,7 @@
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import { listEarlierDrains } from "../../decide/workloads/concurrent-drains";
-import { selectDisplaced } from "../../decide/workloads/displaced";
+import { selectDisplaced, selectUnreplaced } from "../../decide/workloads/displaced";
 import type { Evidence } from "../../decide/workloads/losses";
 import { isPinned } from "../../decide/workloads/placement";
 import { findShortage, mayBeEdited, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
@@ -15,6 +15,7 @@ import { hasHook } from "../hooks";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
 import { remainingOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
+import { WorkloadReader } from "./reader";
 import type { Subject } from "./refuse-losses";
 
 /** In a replacement, `hooks.beforeRemove` may move or delete the pods that fit no other Node, so it runs first. */
@@ -49,7 +50,10 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
     for (const { name } of isDryRun || displaced.length > 0 ? vacated : []) {
         const pods = await listEvictablePods(kube, name, drain);
         const awaited = await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true });
-        displaced.push(...selectDisplaced(awaited, name, context).filter((pod) => !isPinned(pod)));
+        const terminating = isDryRun ? [] : pods.filter(({ gracePeriod }) => gracePeriod !== undefined);
+        const evicted = await new WorkloadReader(kube.workloads).observeWorkloadsOf(terminating);
+        const moving = [...selectDisplaced(awaited, name, context), ...selectUnreplaced(evicted, name, context)];
+        displaced.push(...moving.filter((pod) => !isPinned(pod)));
     }
 
     const unmanaged = new Set(unmanagedWorkers({ ...clusterFacts, nodes }));

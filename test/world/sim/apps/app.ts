@@ -24,6 +24,10 @@ export class App {
     minServing = Infinity;
     /** While true, the controller of a StatefulSet or custom resource is stopped and creates no pods. */
     isStuck = false;
+    /** While set, the API server rejects a Deployment's new pods with this message. */
+    createError: string | undefined;
+    /** The `spec.nodeName` of new pods, which then bypass the scheduler. */
+    nodeName: string | undefined;
     readonly claims: Claims;
     readonly namespace: string;
     private readonly resource: Resource;
@@ -57,7 +61,12 @@ export class App {
     /** True if `reconcile` has nothing to do until one of the application's objects or Nodes changes. */
     get isSettled(): boolean {
         const { kind, runSeconds } = this.options;
-        const needsEveryResync = kind === "DaemonSet" || kind === "Custom" || runSeconds !== undefined || this.isStuck;
+        const needsEveryResync =
+            kind === "DaemonSet" ||
+            kind === "Custom" ||
+            runSeconds !== undefined ||
+            this.isStuck ||
+            this.createError !== undefined;
         return !needsEveryResync && this.pods.every(({ isSettled }) => isSettled);
     }
 
@@ -214,7 +223,7 @@ export class App {
     private syncDeployment(): void {
         const { replicas } = this;
         const [newest] = this.replicaSets;
-        if (newest === undefined) return;
+        if (newest === undefined || this.createError !== undefined) return;
         while (this.podsOf(newest).length < replicas && this.activePods.length <= replicas) this.createPod(newest);
         const updated = this.podsOf(newest).sort((a, b) => Number(b.isHealthy) - Number(a.isHealthy));
         const outdated = this.activePods.filter((pod) => !updated.includes(pod));
@@ -245,6 +254,10 @@ export class App {
         const claimName = this.claimNameOf(name);
         const metadata = { name, namespace, labels: { ...owner.metadata.labels }, ownerReferences: ownedBy(owner) };
         const spec = podSpec(options, claimName);
+        if (this.nodeName !== undefined) {
+            spec["nodeName"] = this.nodeName;
+            Object.assign(metadata, { managedFields: [{ fieldsV1: { "f:spec": { "f:nodeName": {} } } }] });
+        }
         const object = cluster.store.create(RESOURCES.pods, { metadata, spec, status: { phase: "Pending" } });
         const pod = new AppPod(cluster, object, claimName);
         pod.isStandby = options.hasStandby === true;
@@ -291,7 +304,18 @@ export class App {
                 const spec = { ...replicaSet.spec, replicas: pods.length };
                 replicaSet = cluster.store.replace(RESOURCES.replicaSets, replicaSet, { ...replicaSet, spec });
             }
-            setStatus(cluster, RESOURCES.replicaSets, replicaSet, workloadStatus(replicaSet, pods));
+            const isRejected =
+                this.createError !== undefined &&
+                metadata === this.replicaSets[0]?.metadata &&
+                pods.length < this.replicas;
+            const failure = {
+                type: "ReplicaFailure",
+                status: "True",
+                reason: "FailedCreate",
+                message: this.createError,
+            };
+            const status = { ...workloadStatus(replicaSet, pods), ...(isRejected && { conditions: [failure] }) };
+            setStatus(cluster, RESOURCES.replicaSets, replicaSet, status);
         }
         if (budget === undefined) return;
         const counts = this.budgetCounts;

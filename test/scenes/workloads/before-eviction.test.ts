@@ -1,0 +1,234 @@
+/** What a removal finds out before it evicts a pod. */
+import assert from "node:assert/strict";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { isEviction, type Scene } from "../../world/engine/scene";
+import { editNode } from "../../world/engine/undeclared";
+import { isCommandStart } from "../../world/engine/events";
+import { launchUnmanaged } from "../../world/sim";
+import type { App } from "../../world/sim/apps/app";
+import { HOSTNAME } from "../../world/sim/apps/manifests";
+
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const ONE = { ...start, pools: { pool: "w1" } };
+const all = { drain: { timeout: 20 } };
+const REPLACE_BOTH = { pools: { pool: "w3 w4" }, all };
+const REPLACE_W1 = { pools: { pool: "w3 w2" }, all };
+const REPLACE_ONE = { pools: { pool: "w3" }, all };
+const PINNED = /pod default\/vpn-\S+ is pinned to the Node name w1/;
+const VPN = { name: "vpn", on: ["w1"], nodeSelector: { [HOSTNAME]: "w1" } };
+const TYPE = "node.kubernetes.io/instance-type";
+
+const hasEvicted = ({ sim }: Scene): boolean => sim.events.some(isEviction);
+
+function setCores(scene: Scene, name: string, cpu: string): void {
+    editNode(scene, name, ({ status }) => Object.assign(status?.["allocatable"] ?? {}, { cpu }));
+}
+
+/** Rolls a Deployment out with this `spec.nodeName`. */
+async function setNodeName(scene: Scene, app: App, nodeName: string | undefined): Promise<void> {
+    app.nodeName = nodeName;
+    app.rollOut();
+    await scene.wait(20);
+}
+
+async function addWithLastPod(scene: Scene, createError: string): Promise<App> {
+    const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });
+    web.createError = createError;
+    web.pods[1]?.terminate();
+    await scene.wait(20);
+    return web;
+}
+
+describeScenes("the checks before an eviction", __filename, [
+    {
+        title: "keep a pod that fits only other departing Nodes, until a larger machine joins",
+        start,
+        async play(scene) {
+            for (const name of ["w1", "w2"]) setCores(scene, name, "8");
+            const api = scene.apps.add({ name: "api", on: ["w1"], cpu: 3 });
+            assert.equal(await scene.preview(REPLACE_BOTH), "");
+            assert.match(await scene.tryUp(REPLACE_BOTH), /too little free cpu for 1 pod \(default\/api-/);
+            assert.deepEqual([hasEvicted(scene), api.nodes], [false, ["w1"]]);
+            Object.assign(scene.sim.getHost("w5").options, { cpus: 4 });
+            await scene.up({ pools: { pool: "w3 w4 w5" } });
+            assert.deepEqual([api.nodes, scene.warnings], [["w5"], ""]);
+        },
+    },
+    {
+        title: "wait for a resource that the successor advertises late",
+        start: ONE,
+        async play(scene) {
+            setCores(scene, "w1", "8");
+            const api = scene.apps.add({ name: "api", on: ["w1"], cpu: 3 });
+            let hadEvicted: boolean | undefined;
+            scene.sim.world.clock.after(100, () => {
+                hadEvicted = hasEvicted(scene);
+                setCores(scene, "w3", "8");
+            });
+            await scene.up({ pools: { pool: "w3" } });
+            assert.deepEqual([hadEvicted, api.nodes, scene.warnings], [false, ["w3"], ""]);
+        },
+    },
+    {
+        title: "do not promise the same room to two drains that run side by side",
+        start: { ...start, args: { pool: { maxUnavailable: 2 } } },
+        async play(scene) {
+            for (const name of ["w1", "w2"]) setCores(scene, name, "4");
+            Object.assign(scene.sim.getHost("w4").options, { cpus: 1 });
+            const apps = ["w1", "w2"].map((node) =>
+                scene.apps.add({ name: `on-${node}`, kind: "StatefulSet", on: [node], cpu: 1.5, graceSeconds: 9 }),
+            );
+            assert.match(await scene.tryUp(REPLACE_BOTH), /too little free cpu/);
+            assert.equal(apps.filter(({ minServing }) => minServing === 1).length, 1);
+        },
+    },
+    {
+        title: "do not ask for room for a replica that was Pending before the successor joined",
+        start: ONE,
+        async play(scene) {
+            const api = scene.apps.add({ name: "api", replicas: 3, cpu: 1 });
+            await scene.wait(20);
+            await scene.up({ pools: { pool: "w3" } });
+            assert.deepEqual([scene.erased, api.serving], [["w1"], 2]);
+        },
+    },
+    {
+        title: "fail the preview and the run for a pod with `spec.nodeName`, until it is unpinned",
+        start,
+        async play(scene) {
+            const vpn = scene.apps.add({ name: "vpn", on: ["w1"] });
+            await setNodeName(scene, vpn, "w1");
+            assert.match(await scene.preview(REPLACE_W1), PINNED);
+            assert.match(await scene.tryUp(REPLACE_W1), PINNED);
+            assert.equal(hasEvicted(scene), false);
+            await setNodeName(scene, vpn, undefined);
+            await scene.up(REPLACE_W1);
+            assert.deepEqual([scene.erased, vpn.serving], [["w1"], 1]);
+        },
+    },
+    {
+        title: "give a pinned pod up with the advised rule or override",
+        start,
+        async play(scene) {
+            await setNodeName(scene, scene.apps.add({ name: "vpn", on: ["w1"] }), "w1");
+            const error = await scene.preview(REPLACE_W1);
+            assert.equal(await scene.preview(REPLACE_W1, advisedOverride(error)), "");
+            assert.ok(error.includes('{ namespace: "default", selector: "app=vpn", pods: "skip" }'));
+            const rules = [{ namespace: "default", selector: "app=vpn", pods: "skip" } as const];
+            await scene.up({ ...REPLACE_W1, all: { drain: { rules } } });
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: 'only warn of a pinned pod under "standard", whose run does not wait hours for it',
+        start: { ...start, all: { defaults: "v1", drain: { protection: "standard" } } },
+        async play(scene) {
+            await setNodeName(scene, scene.apps.add({ name: "vpn", on: ["w1"] }), "w1");
+            const edit = { pools: REPLACE_W1.pools };
+            assert.equal(await scene.preview(edit), "");
+            assert.match(scene.warnings, PINNED);
+            const startedAt = scene.sim.now;
+            assert.match(await scene.tryUp(edit), /vpn/);
+            assert.ok(scene.sim.now - startedAt < 1200);
+        },
+    },
+    {
+        title: "count on no autoscaler for a pinned pod",
+        start,
+        async play(scene) {
+            launchUnmanaged(scene.sim, "spot1");
+            await scene.wait(60);
+            scene.apps.add(VPN);
+            assert.match(await scene.preview({ pools: { pool: "- w2" } }), PINNED);
+        },
+    },
+    {
+        title: "let `hooks.beforeRemove` remove a pinned pod, and keep the node if it does not",
+        start: { ...start, args: { pool: { hooks: { beforeRemove: ["touch /opt/leave"] } } } },
+        async play(scene) {
+            const vpn = scene.apps.add(VPN);
+            assert.equal(await scene.preview(REPLACE_W1), "");
+            assert.match(await scene.tryUp(REPLACE_W1), PINNED);
+            scene.once(isCommandStart("touch /opt/leave"), () => vpn.delete());
+            await scene.up(REPLACE_W1);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "let an operator delete the Deployment that it runs for the departing Node",
+        start,
+        async play(scene) {
+            const exporter = scene.apps.add({ ...VPN, parent: { apiVersion: "ceph.rook.io/v1", kind: "CephCluster" } });
+            scene.once(isEviction, () => exporter.delete());
+            await scene.up(REPLACE_W1);
+            assert.deepEqual([scene.erased, scene.warnings], [["w1"], ""]);
+        },
+    },
+    {
+        title: "name each working DaemonSet that fits no Node that stays",
+        start,
+        async play(scene) {
+            for (const name of ["w1", "w2", "w3", "w4"]) scene.apps.label(name, { [TYPE]: name < "w3" ? "m5" : "m6" });
+            scene.apps.add({ name: "by-name", kind: "DaemonSet", nodeSelector: { [HOSTNAME]: "w1" } });
+            scene.apps.add({ name: "by-type", kind: "DaemonSet", nodeSelector: { [TYPE]: "m5" } });
+            scene.apps.add({ name: "anywhere", kind: "DaemonSet" });
+            scene.sim.getHost("w1").missingImages.add("broken");
+            scene.apps.add({ name: "broken", kind: "DaemonSet", nodeSelector: { [HOSTNAME]: "w1" } });
+            await scene.wait(30);
+            const named = () => scene.warnings.match(/\S+ works on w\d(?=, but fits no Node that stays)/g)?.sort();
+            assert.equal(await scene.preview(REPLACE_BOTH), "");
+            assert.deepEqual(named(), ["default/by-name works on w1"]);
+            await scene.up(REPLACE_BOTH);
+            assert.deepEqual(named(), [
+                "default/by-name works on w1",
+                "default/by-type works on w1",
+                "default/by-type works on w2",
+            ]);
+        },
+    },
+    {
+        title: "keep the last pod of a ReplicaSet whose new pods are rejected, until they are admitted",
+        start,
+        async play(scene) {
+            const web = await addWithLastPod(scene, "the webhook's certificate has expired");
+            assert.match(await scene.tryUp(REPLACE_W1), /FailedCreate: the webhook's certificate has expired/);
+            assert.equal(hasEvicted(scene), false);
+            web.createError = undefined;
+            await scene.up(REPLACE_W1);
+            assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
+        },
+    },
+    {
+        title: "keep that pod on w2 although w1 is waived",
+        start,
+        async play(scene) {
+            const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });
+            web.createError = "denied";
+            const override = advisedOverride(await scene.tryUp(REPLACE_BOTH));
+            assert.match(await scene.tryUp(REPLACE_BOTH, override), /FailedCreate: denied/);
+            assert.equal(web.minServing, 1);
+        },
+    },
+    {
+        title: "only warn of an exceeded quota, which the eviction frees",
+        start,
+        async play(scene) {
+            const web = await addWithLastPod(scene, 'pods "web-1" is forbidden: exceeded quota: pods');
+            scene.once(isEviction, () => (web.createError = undefined));
+            await scene.up(REPLACE_W1);
+            assert.match(scene.warnings, /FailedCreate: .*exceeded quota/);
+        },
+    },
+    {
+        title: "ignore the rejected pods of a stuck rollout",
+        start: ONE,
+        async play(scene) {
+            const web = await addWithLastPod(scene, "violates PodSecurity");
+            web.rollOut();
+            scene.once(isEviction, () => (web.createError = undefined));
+            await scene.up(REPLACE_ONE);
+            assert.deepEqual(scene.erased, ["w1"]);
+            assert.doesNotMatch(scene.warnings, /FailedCreate/);
+        },
+    },
+]);
