@@ -35,7 +35,7 @@ import { checkEncryptionKeys } from "../stages/encryption/check-keys";
 import { usesEncryption } from "../stages/encryption/server-keys";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireNoFixedEdit } from "../stages/files/edited-config";
-import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
+import { requireReferencedFiles, requireFilesUnreferenced, warnOfMissingFlagFiles } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
 import { type ClusterTrial, readOpenTrial } from "../stages/health/cluster-trial";
@@ -172,6 +172,21 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
                     !mayCommandsChangeFiles(operation, { maintenance, sequence }) &&
                     (() => requireReferencedFiles(operation, reconfigurePlan?.config, commandDeadline(), filesToWrite)),
             ];
+        },
+    },
+    {
+        // Only warns.
+        name: "files that `installFlags` refers to",
+        requiredAccess: "host",
+        requiredInputs: ["files"],
+        isRelevant: ({ inputs }) => inputs.installFlags.length > 0,
+        steps: (operation, context) => {
+            const { changes, sequence } = withComparedSettings(operation, context);
+            return (
+                causesDisruption(sequence, "restart") &&
+                !mayCommandsChangeFiles(operation, context) &&
+                (() => warnOfMissingFlagFiles(operation, changes.files ? operation.inputs.files : {}))
+            );
         },
     },
     {

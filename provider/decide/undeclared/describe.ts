@@ -3,7 +3,12 @@ import { posix } from "node:path";
 import { formatCount } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
-import { INPUT_BY_KIND, type LackingSetting, type LocalSetting } from "../../model/machine/local-settings";
+import {
+    INPUT_BY_KIND,
+    type LackingSetting,
+    type LocalSetting,
+    type NamedFile,
+} from "../../model/machine/local-settings";
 import { redactToSingleLine } from "../../model/options/secrets";
 import { CLOUD_PROVIDER_FLAG, DEFAULT_KUBELET_DIR, isCloudProviderSetting } from "./flags";
 
@@ -30,7 +35,7 @@ export function keepAdvice(settings: readonly LackingSetting[], where: string): 
     const steps = [
         ...(shown.length < settings.length ? ["complete `labels` with those that no software sets"] : []),
         ...(inputs.includes(HIDDEN) ? [`fill in each ${HIDDEN} from the service on the host`] : []),
-        ...(hasInput("files") ? ["copy each file from the host into the project"] : []),
+        ...(listFiles(settings).length > 0 ? ["copy each file from the host into the project"] : []),
         ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
         `add to the inputs of ${where}`,
     ];
@@ -67,7 +72,6 @@ function formatInputs(settings: readonly LocalSetting[]): string {
     const kubeletArgs = of("kubelet argument").map(formatFlag);
     const kubeletFlags = kubeletArgs.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}=${kubeletArgs.join(" ")}`];
     const [dataDir, kubeletDir] = [of("data directory")[0]?.name, of("kubelet directory")[0]];
-    const files = settings.filter(({ kind }) => INPUT_BY_KIND[kind] === "files");
     const fields = {
         labels: map(of("label"), ({ value }) => quote(value)),
         taints: list(of("taint").map(({ name, value }) => (value === "" ? name : name.replace(":", `=${value}:`)))),
@@ -75,11 +79,38 @@ function formatInputs(settings: readonly LocalSetting[]): string {
         dataDir: dataDir !== undefined && quote(dataDir),
         kubeletRootDir: kubeletDir !== undefined && !(dataDir && kubeletDir.followsDataDir) && quote(kubeletDir.name),
         environment: map(of("variable"), ({ name }) => `config.requireSecret(${quote(name)})`),
-        files: map(files, ({ name }) => `{ source: ${quote(posix.basename(name))} }`),
+        files: formatFiles(listFiles(settings)),
     };
     return Object.entries(fields)
         .flatMap(([input, code]) => (code === false ? [] : `${input}: ${code}`))
         .join(", ");
+}
+
+type FileEntry = Pick<NamedFile, "path"> & Partial<NamedFile>;
+
+/** The settings that are files, and the files that flags name. */
+function listFiles(settings: readonly LocalSetting[]): FileEntry[] {
+    const files = settings.flatMap(({ kind, name, namedFiles = [] }): readonly FileEntry[] =>
+        INPUT_BY_KIND[kind] === "files" ? [{ path: name }] : namedFiles,
+    );
+    return [...new Map(files.map((file) => [file.path, file])).values()];
+}
+
+/** Omits the fields that have their default. */
+function formatFiles(files: readonly FileEntry[]): string | false {
+    const entries = files.map(({ path, mode = 0o600, user = "root", group = "root" }) => {
+        const isNameUnique = files.every(
+            (other) => other.path === path || posix.basename(other.path) !== posix.basename(path),
+        );
+        const fields = [
+            `source: ${quote(isNameUnique ? posix.basename(path) : path.slice(1))}`,
+            mode !== 0o600 && `mode: "0${(mode & 0o777).toString(8).padStart(3, "0")}"`,
+            user !== "root" && `owner: ${quote(user)}`,
+            group !== "root" && `group: ${quote(group)}`,
+        ];
+        return `${quote(path)}: { ${fields.filter(Boolean).join(", ")} }`;
+    });
+    return entries.length > 0 && `{ ${entries.join(", ")} }`;
 }
 
 function formatFlag({ name, value }: LocalSetting): string {

@@ -28,6 +28,15 @@ export interface LocalSetting {
     readonly followsDataDir?: boolean;
     /** What a containerd drop-in enables. */
     readonly features?: RuntimeFeatures;
+    /** The files that a flag names, and that `files` does not declare. */
+    readonly namedFiles?: readonly NamedFile[];
+}
+
+export interface NamedFile {
+    readonly path: string;
+    readonly mode: number;
+    readonly user: string;
+    readonly group: string;
 }
 
 export interface RuntimeFeatures {

@@ -10,6 +10,7 @@ import type { Deadline } from "../../basics/deadline";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/identity/scenario";
+import { isWithin } from "../../decide/workloads/volumes";
 import type { HostFacts, FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { FileFindings } from "../../model/machine/next-start";
@@ -110,14 +111,21 @@ export function requireFlagFilesKept(operation: InstallContext): void {
     });
 }
 
-/** The kubelet's flags that name an input file. */
+/** The kubelet's flags that name an input file, or a directory of them. */
 const KUBELET_FILE_FLAG =
-    /^--(config|resolv-conf|image-credential-provider-config|(client-ca|tls-cert|tls-private-key)-file)$/;
+    /^--(config|config-dir|resolv-conf|image-credential-provider-(config|bin-dir)|(client-ca|tls-cert|tls-private-key)-file)$/;
 
-/** Call before k0s first starts. Only warns, because a later hook or a DaemonSet may still create the files. */
-export async function warnOfMissingFlagFiles({ inputs, target, log }: InstallContext): Promise<void> {
+/**
+ * Call before k0s starts. Only warns, because a later hook or a DaemonSet may still create the files. `pendingFiles`
+ * count as present.
+ */
+export async function warnOfMissingFlagFiles(
+    { inputs, target, log }: Pick<InstallContext, "inputs" | "target" | "log">,
+    pendingFiles: Files = {},
+): Promise<void> {
+    const isPending = (path: string): boolean => Object.keys(pendingFiles).some((file) => isWithin(file, path));
     const references = referencesInFlags(inputs.installFlags).filter(
-        ({ from, path }) => KUBELET_FILE_FLAG.test(from) && !isCreatedByK0s(path, inputs.dataDir),
+        ({ from, path }) => KUBELET_FILE_FLAG.test(from) && !isCreatedByK0s(path, inputs.dataDir) && !isPending(path),
     );
     const missing = await selectAbsent(target, references, commandDeadline());
     if (missing.length === 0) return;

@@ -15,6 +15,7 @@ import { readMkeFactsOnce } from "../mke/node-defaults";
 import type { Operation } from "../operation";
 import { remainingOf } from "../workloads/leaving-nodes";
 import { type ReadableHost, readFileSettings, toDropInSetting } from "./file-settings";
+import { withFlagFiles } from "./flag-files";
 
 /**
  * The settings of the operation's node that its inputs do not declare. Without `host`, only its Node is read.
@@ -33,7 +34,9 @@ export async function readUndeclared(
         host: host?.hostFacts,
         fileSettings: host ? await readFileSettings(host, { role, config: cluster.config }, deadline) : [],
     };
-    return findUndeclared(setup, inputs);
+    const undeclared = findUndeclared(setup, inputs);
+    if (host === undefined) return undeclared;
+    return Promise.all(undeclared.map((setting) => withFlagFiles(setting, host.target, inputs, deadline)));
 }
 
 /** Returns a function that predicts a join with any inputs, as far as `settings` are concerned, without further reads. */
