@@ -10,8 +10,8 @@ import { runAfterStart } from "../stages/hooks";
 import type { HostContext, Operation, HostOperation } from "../stages/operation";
 import { stage, action } from "../stages/stage";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
-import { putBackStuckPods } from "../stages/workloads/put-back";
 import { runOn, pipeline, type Steps } from "./pipeline";
+import { putBackStuckPods } from "./put-back";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
 export interface OutOfServiceState {

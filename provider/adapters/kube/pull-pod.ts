@@ -4,8 +4,6 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { PULL_LABEL, type PullPod } from "../../model/drains/pod-start";
 import { JsonReader } from "./json-reader";
 
-/** The kubelet fails a pod that a killed run leaves behind after this many seconds, which ends its pulls. */
-const LIFETIME_SECONDS = 2 * 3600;
 const MISSING = "PULUMI_MKE_NEVER_RUNS";
 
 /**
@@ -45,7 +43,7 @@ export function buildPullPod(pod: PullPod): V1Pod {
                 ...(value === undefined ? { operator: "Exists" } : { operator: "Equal", value }),
             })),
             restartPolicy: "Never",
-            activeDeadlineSeconds: LIFETIME_SECONDS,
+            activeDeadlineSeconds: pod.lifetimeSeconds,
             terminationGracePeriodSeconds: 0,
             automountServiceAccountToken: false,
             enableServiceLinks: false,

@@ -24,6 +24,8 @@ export interface PullPod extends ObjectName, PullSpec {
     readonly nodeName: string;
     /** The value of `PULL_LABEL`. */
     readonly drainId: string;
+    /** After this time, the kubelet fails a pod that a killed run has left, which ends its pulls. */
+    readonly lifetimeSeconds: number;
 }
 
 export interface WaitingContainer {

@@ -49,6 +49,20 @@ describeScenes("putting pods back after a failed replacement", __filename, [
         },
     })),
     {
+        title: "returns the pods of two concurrent drains",
+        start: {
+            ...start,
+            pools: { pool: "w1 w2" },
+            all: { drain: { timeout: 60, concurrency: 2 } },
+        },
+        async play(scene) {
+            const apps = [scene.apps.add(DB), scene.apps.add({ ...DB, name: "db2", on: ["w2"], graceSeconds: 30 })];
+            for (const name of ["w3", "w4"]) scene.sim.getHost(name).mountError = NO_NFS;
+            assert.equal((await scene.tryUp({ pools: { pool: "w3 w4" } })).match(/serves again on w[12]/g)?.length, 2);
+            assert.deepEqual([apps.map(({ serving }) => serving), taintedNodes(scene)], [[1, 1], []]);
+        },
+    },
+    {
         title: "finishes in one run on a corrected machine",
         start: QUICK,
         async play(scene) {

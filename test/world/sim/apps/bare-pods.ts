@@ -9,10 +9,15 @@ import { nodeOf } from "./manifests";
 import { lacksPodNetwork, setStatus } from "./pod";
 import type { WaitingState } from "./pod-status";
 
+const FIRST_BACK_OFF_SECONDS = 10;
+const MAX_BACK_OFF_SECONDS = 300;
+
 export class BarePods {
     /** The images whose code has run in such a pod. */
     readonly executed = new Set<string>();
     private pods: KubeObject[] = [];
+    /** By the pod's UID, after a failed pull. */
+    private readonly backOffs = new Map<string | undefined, { readonly until: number; readonly seconds: number }>();
 
     constructor(private readonly cluster: SimCluster) {}
 
@@ -32,9 +37,10 @@ export class BarePods {
     }
 
     private syncPod(pod: KubeObject): void {
-        const { kubelets, apps } = this.cluster;
+        const { kubelets, apps, world } = this.cluster;
         const kubelet = kubelets.get(nodeOf(pod) ?? "");
-        if (kubelet?.running !== true) return;
+        const backOff = this.backOffs.get(pod.metadata.uid);
+        if (kubelet?.running !== true || world.clock.now < (backOff?.until ?? 0)) return;
         const containers = containersOf(pod);
         const states: (WaitingState | undefined)[] = [];
         for (const container of containers) {
@@ -42,6 +48,10 @@ export class BarePods {
             states.push(
                 isHeld ? CREATING : (apps.images.ensure(pod, container, kubelet.host) ?? this.start(pod, container)),
             );
+        }
+        if (states.some((state) => state?.reason === "ImagePullBackOff")) {
+            const seconds = Math.min(backOff ? 2 * backOff.seconds : FIRST_BACK_OFF_SECONDS, MAX_BACK_OFF_SECONDS);
+            this.backOffs.set(pod.metadata.uid, { until: world.clock.now + seconds, seconds });
         }
         const containerStatuses = containers.map(({ name }, index) => {
             const waiting = states.includes(CREATING) ? CREATING : states[index];

@@ -2,24 +2,26 @@
  * A single replica is down while its new Node pulls its images, and stays down if that fails. So a successor pulls them
  * before the drain. Only the kubelet has the credentials, so it gets a "pull pod" in the workload's namespace.
  */
-import { KubeError } from "../../adapters/kube/errors";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { reasonOf, TimeoutError } from "../../basics/errors";
-import { formatCount, shortList } from "../../basics/text";
-import { describeFault, hasPullError, lastPullActivity } from "../../decide/workloads/pod-start";
-import { protectsWorkloads } from "../../decide/workloads/protection";
-import { judgePull, PULL_IDLE_MS } from "../../decide/workloads/pulls";
-import { withPullPods } from "../../effects/pull";
-import type { PullPod, WaitingContainer } from "../../model/drains/pod-start";
-import { qualifiedName } from "../../model/drains/workloads";
-import { optionsOf } from "../../model/options/defaults";
-import { redactToSingleLine } from "../../model/options/secrets";
-import { type Operation, runsWorkloads } from "../operation";
-import { loggedStage, type Outcome, stage, stageValue } from "../stage";
-import { overrideCommand, policyOf } from "./overrides";
-import { findNodeWithImages, type PlannedPull, planPulls } from "./plan-pulls";
+import { KubeError } from "../adapters/kube/errors";
+import { type Deadline, type PollResult, waitFor } from "../basics/deadline";
+import { reasonOf, TimeoutError } from "../basics/errors";
+import { formatCount, shortList } from "../basics/text";
+import { describeFault, hasPullError, lastPullActivity } from "../decide/workloads/pod-start";
+import { protectsWorkloads } from "../decide/workloads/protection";
+import { judgePull, PULL_IDLE_MS } from "../decide/workloads/pulls";
+import { withPullPods } from "../effects/pull";
+import type { PullPod, WaitingContainer } from "../model/drains/pod-start";
+import { qualifiedName } from "../model/drains/workloads";
+import { optionsOf } from "../model/options/defaults";
+import { redactToSingleLine } from "../model/options/secrets";
+import { type Operation, runsWorkloads } from "../stages/operation";
+import { loggedStage, type Outcome, stage, stageValue } from "../stages/stage";
+import { overrideCommand, policyOf } from "../stages/workloads/overrides";
+import { findNodeWithImages, type PlannedPull, planPulls } from "../stages/workloads/plan-pulls";
 
 const PULL_STAGE = "pulling images";
+/** A pull pod must outlast the wait, or the end of its lifetime would hide a pull error. */
+const LIFETIME_MARGIN_SECONDS = 600;
 
 interface Pull extends PlannedPull {
     readonly pullPod: PullPod;
@@ -56,13 +58,13 @@ const pullImages = loggedStage(
         const pulls = await withPullPods(operation, nodes, async (drainId) => {
             const started: Pull[] = [];
             for (const [index, plan] of planned.entries()) {
-                const name = `pulumi-mke-pull-${drainId}-${index}`;
-                const pullPod = {
+                const pullPod: PullPod = {
                     ...plan.spec,
-                    name,
+                    name: `pulumi-mke-pull-${drainId}-${index}`,
                     namespace: plan.pod.namespace,
                     nodeName: plan.node.name,
                     drainId,
+                    lifetimeSeconds: Math.ceil(operation.inputs.drain.timeout) + LIFETIME_MARGIN_SECONDS,
                 };
                 if (await createPullPod(operation, plan, pullPod))
                     started.push({ ...plan, pullPod, startedAt: operation.cluster.kube.now(), errors: [] });

@@ -2,22 +2,22 @@
  * An uncordon helps only Pending pods. A pod that is bound to a successor on which it cannot start stays there, so after
  * a failed replacement it is deleted while the successors are tainted.
  */
-import { Deadline, waitFor, type WaitOptions } from "../../basics/deadline";
-import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../../basics/errors";
-import { findStartFailure, selectCandidates, servingPods } from "../../decide/workloads/put-back";
-import { describePod } from "../../decide/workloads/recovery";
-import { isStillAwaited } from "../../decide/workloads/rules";
-import { withSteeringTaint } from "../../effects/steering-taint";
-import type { NodeObject } from "../../model/cluster";
-import { type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
-import { findNodeByName } from "../../model/membership/node-lookup";
-import { redactToSingleLine } from "../../model/options/secrets";
-import type { Operation } from "../operation";
-import { loggedStage, retryTransientApiErrors, stage, stageValue } from "../stage";
-import { readDrainRecords } from "./drain-records";
-import { FitReader } from "./fit-reader";
-import { runSuccessorsOf } from "./leaving-nodes";
-import { WorkloadReader } from "./reader";
+import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
+import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { findStartFailure, selectCandidates, servingPods } from "../decide/workloads/put-back";
+import { describePod } from "../decide/workloads/recovery";
+import { isStillAwaited } from "../decide/workloads/rules";
+import { withSteeringTaint } from "../effects/steering-taint";
+import type { NodeObject } from "../model/cluster";
+import { type ObservedWorkload, workloadName, type WorkloadPod } from "../model/drains/workloads";
+import { findNodeByName } from "../model/membership/node-lookup";
+import { redactToSingleLine } from "../model/options/secrets";
+import type { Operation } from "../stages/operation";
+import { loggedStage, retryTransientApiErrors, stage, stageValue } from "../stages/stage";
+import { readDrainRecords } from "../stages/workloads/drain-records";
+import { FitReader } from "../stages/workloads/fit-reader";
+import { runSuccessorsOf } from "../stages/workloads/leaving-nodes";
+import { WorkloadReader } from "../stages/workloads/reader";
 
 const PUT_BACK_STAGE = "putting pods back";
 /** A StatefulSet creates the new pod only after the old one's grace period, which is 30 s by default. */
