@@ -3,6 +3,7 @@ import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
 import { type Advice, LockError, messageOf, TimeoutError } from "./errors";
+import { withoutWaiting } from "./retry-scope";
 import { firstLine } from "./text";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
@@ -86,6 +87,8 @@ export interface WaitOptions<T> {
      * roll its modifications back. Ctrl-C then also aborts the wait on a modified node.
      */
     readonly isReversible?: boolean;
+    /** Lets the poll's calls wait for the end of an outage. By default, the poll sees their errors. */
+    readonly waitsInCalls?: true;
 }
 
 /** The result of one poll. `topic`: the runbook section for the timeout error, unless the wait specifies its own. */
@@ -105,7 +108,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     let lastSeen: LastSeen = {};
     for (;;) {
         const pollStartedAt = performance.now();
-        const result = await pollOnce(options.poll);
+        const result = await pollOnce(options.waitsInCalls ? options.poll : () => withoutWaiting(options.poll));
         if ("done" in result) return result.done;
         if ("pendingReason" in result) lastSeen = { status: result.pendingReason, topic: result.topic };
         else {

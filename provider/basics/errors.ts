@@ -62,6 +62,8 @@ export interface ErrorDetails {
     /** The section of `docs/runbook.md` that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;
+    /** Overrides what `isTransient` derives from the error's class. */
+    readonly isTransient?: boolean;
 }
 
 export abstract class MkeError extends Error {
@@ -138,11 +140,14 @@ export class ConnectionError extends MkeError {
      * The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that.
      */
     readonly refused: boolean;
+    /** An established SSH connection has ended, so the outcome of its command is unknown. */
+    readonly dropped: boolean;
 
-    constructor(details: ErrorDetails & { readonly retryable?: boolean; readonly refused?: boolean }) {
+    constructor(details: ErrorDetails & Partial<Pick<ConnectionError, "retryable" | "refused" | "dropped">>) {
         super(details);
         this.retryable = details.retryable ?? true;
         this.refused = details.refused ?? false;
+        this.dropped = details.dropped ?? false;
     }
 }
 
@@ -205,6 +210,17 @@ export class TimeoutError extends MkeError {
 /** Another operation holds the lock, or this operation has lost it. */
 export class LockError extends MkeError {
     readonly retryable = true;
+}
+
+/** True if the error says nothing about the host or the cluster unless it lasts (basics/retry.ts). */
+export function isTransient(error: unknown): error is MkeError {
+    if (!(error instanceof MkeError)) return false;
+    const isFailedCall = error instanceof ConnectionError || error instanceof ApiError;
+    return error.details.isTransient ?? (isFailedCall && error.retryable);
+}
+
+export function isDropped(error: unknown): error is ConnectionError {
+    return error instanceof ConnectionError && error.dropped;
 }
 
 /** The message of any thrown value. Note that a parser's message may quote its input. */

@@ -10,6 +10,8 @@ import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../model/address
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ApiError, TimeoutError } from "../basics/errors";
 import { ReadBatcher } from "../basics/read-batcher";
+import { retrying } from "../basics/retry";
+import { withoutWaiting } from "../basics/retry-scope";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 import { type ListedEtcdMember, requireHelperInMembers } from "./members";
@@ -59,7 +61,18 @@ const MIN_READ_TIME = 1000;
  * Throws if the helper's etcd or API server fails or misses the deadline. Any other member that does not respond is
  * reported as `unhealthy`.
  */
-export async function readCluster(
+export function readCluster(
+    connection: ClusterConnection,
+    options: ViewOptions,
+    deadline: Deadline,
+): Promise<ClusterFacts> {
+    // After an outage, everything is read again, so that no fact is older than the others.
+    const timeout = deadline.remaining;
+    const read = (): Promise<ClusterFacts> => readClusterOnce(connection, options, Deadline.after(timeout));
+    return retrying(() => withoutWaiting(read), { waits: true, firstPause: false });
+}
+
+async function readClusterOnce(
     connection: ClusterConnection,
     options: ViewOptions,
     deadline: Deadline,

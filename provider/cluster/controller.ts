@@ -174,13 +174,13 @@ export async function openController(
     const etcdCredentials = await pendingEtcdCredentials;
     const localServer = resolveLocalApiServer(runtimeConfig?.spec?.nodeConfig, credentials.server);
     const clientsByAddress = new Map<string, Kube>();
-    const openKubeClient = (address: string, timeout?: number): Kube =>
+    const openKubeClient = (address: string, options: Omit<KubeOptions, "server">): Kube =>
         clients.kube(host, credentials, {
             server: { host: address, port: localServer.port },
-            ...(timeout !== undefined && { timeout }),
+            ...options,
         });
-    const etcd = await clients.etcd(host, etcdCredentials, {});
-    const kube = openKubeClient(localServer.host);
+    const etcd = await clients.etcd(host, etcdCredentials, { waitsForRecovery: true });
+    const kube = openKubeClient(localServer.host, { waitsForRecovery: true });
     return {
         // Each command on the helper first verifies the machine ID. Commands do not verify pulumi-mke's ownership file
         // on the host, because a concurrent operation on the helper may rewrite that file.
@@ -192,7 +192,7 @@ export async function openController(
         caFingerprint: caFingerprint(credentials.ca),
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
-            const client = clientsByAddress.get(key) ?? openKubeClient(address, timeout);
+            const client = clientsByAddress.get(key) ?? openKubeClient(address, { timeout });
             clientsByAddress.set(key, client);
             return client;
         },

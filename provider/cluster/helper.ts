@@ -14,6 +14,7 @@
 import type { Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
+import { withoutWaiting } from "../basics/retry-scope";
 import { type Member, memberIdToHex } from "../model/cluster";
 import type { HostFacts, OperationRecord } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
@@ -59,13 +60,20 @@ export interface HelperRequest extends CandidateRequest {
     readonly readPreviousControllers?: () => Promise<PreviousControllers>;
     /** Controllers that respond, but that have rejected the caller's writes. */
     readonly rejectingHosts?: readonly string[];
+    /** This run has connected to the cluster before. */
+    readonly wasReached?: boolean;
 }
 
 /**
  * Finds a helper and connects to the cluster through it. Throws a RefusedError if the candidates report different
  * clusters or none is usable. Throws a retryable ConnectionError instead if an unreachable candidate may recover.
  */
-export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
+export function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
+    // A candidate that fails is skipped, because another one may work.
+    return withoutWaiting(() => searchHelper(request, deadline));
+}
+
+async function searchHelper(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
     const search: HelperSearch = { skipped: [] };
     const { skipped } = search;
     // The target's SSH host key changes if the cluster was restored on a new machine at the same address. So a host key
@@ -131,6 +139,7 @@ function searchFailedError(request: HelperRequest, { skipped, targetState, stack
         isClusterKnown: expectedCluster.clusterId !== undefined,
         targetState,
         stack,
+        wasReached: request.wasReached === true,
     };
     // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
     // describe that host as lost.

@@ -8,8 +8,10 @@
 import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import {
+    ApiError,
     ConnectionError,
     ForwardingForbiddenError,
+    isTransient,
     MissingCredentialsError,
     MkeError,
     reasonOf,
@@ -52,6 +54,7 @@ export class LoneControllerError extends RefusedError {
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
             advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
             topic: "lone-controller",
+            isTransient: isServerError(cause),
             cause,
         });
     }
@@ -95,6 +98,8 @@ export interface SkippedCandidate extends ControllerState {
     readonly isK0sUnresponsive?: boolean;
     /** The SSH login succeeded, but the inspection timed out. */
     readonly hasTimedOut?: boolean;
+    /** Its API server or etcd runs, but has returned a transient error or has no leader. */
+    readonly hasServerError?: boolean;
     /** The candidate has the expected cluster ID, but another CA. */
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
@@ -125,11 +130,16 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         isUnreachable: error instanceof AwayError,
         isK0sUnresponsive,
         hasTimedOut: error instanceof TimeoutError,
+        hasServerError: isServerError(error),
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
         repairAdvice: repairAdviceOf(error),
         forwardingError: ForwardingForbiddenError.findIn(error),
     };
+}
+
+function isServerError(error: unknown): boolean {
+    return error instanceof NoLeader || (error instanceof ApiError && isTransient(error));
 }
 
 /** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
@@ -165,6 +175,26 @@ interface SearchContext {
     readonly isClusterKnown: boolean;
     /** Why the target itself cannot be the helper. Set only if the target is a controller and was tried. */
     readonly targetState?: SkippedCandidate | undefined;
+    /** This run has connected to the cluster before. */
+    readonly wasReached?: boolean;
+}
+
+/**
+ * True if the search is worth repeating. A controller that was down when the run began may have been down for days, so
+ * that counts only if the run has seen the cluster work.
+ */
+function mayBeBriefOutage({ wasReached }: SearchContext, candidates: readonly SkippedCandidate[]): boolean {
+    const members = candidates.filter(({ hasNoCluster }) => !hasNoCluster);
+    const isDown = ({ condition }: SkippedCandidate): boolean => condition !== undefined && condition !== "lost";
+    if (wasReached === true) return members.some((member) => member.hasServerError === true || isDown(member));
+    const running = members.filter(({ hasServerError }) => hasServerError === true);
+    // An election needs a majority.
+    return running.some(({ votersWithoutLeader = [] }) => running.length > votersWithoutLeader.length / 2);
+}
+
+/** True if a search for a helper has failed for a reason that may soon pass. A dead target does not count. */
+export function isBriefOutage(error: MkeError): boolean {
+    return error.details.isTransient === true || isServerError(error);
 }
 
 /** Builds the error for a search that found no usable controller. */
@@ -197,6 +227,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         output,
         advice,
         cause: reportedCandidates.find(({ forwardingError }) => forwardingError)?.forwardingError,
+        isTransient: mayBeBriefOutage(context, reportedCandidates),
         // These more specific diagnoses override the advice above.
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),

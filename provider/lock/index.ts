@@ -24,6 +24,7 @@ export {
     type LockKind,
     type OperationLock,
 } from "./leases";
+import { withoutWaiting } from "../basics/retry-scope";
 export { OPERATION_ANNOTATION, parseLatestRecord } from "./records";
 export { type ConcurrentChanges, ConcurrentChangeWatcher } from "./concurrent-changes";
 export type { LockClock, LockTiming } from "./timing";
@@ -86,15 +87,19 @@ async function runWithLease<T>(request: LockRequest, action: (lock: HeldLock) =>
     registerHolder(holder);
     try {
         const recordSubject = { owner: request.owner, target: request.target ?? "" };
-        const lock = await acquire({ adoptStale: false, ...request, holder, recordSubject, timing });
-        lock.startRenewing();
+        // Taking, renewing and releasing a Lease have their own retries, which must know of every outage.
+        const lock = await withoutWaiting(async () => {
+            const acquired = await acquire({ adoptStale: false, ...request, holder, recordSubject, timing });
+            acquired.startRenewing();
+            return acquired;
+        });
         let succeeded = false;
         try {
             const result = await action(lock);
             succeeded = true;
             return result;
         } finally {
-            await lock.release(succeeded, request.openFallback);
+            await withoutWaiting(() => lock.release(succeeded, request.openFallback));
         }
     } finally {
         unregisterHolder(holder);

@@ -20,6 +20,7 @@ import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outp
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
+import { RetryWindow } from "../basics/retry-window";
 
 /** A k0s binary that was copied to a host ahead of its join. */
 interface PrefetchedBinary {
@@ -48,6 +49,7 @@ class ClusterMemory {
     };
     readonly withdrawals: WithdrawalReceipts = new Map();
     readonly backups: RunBackups = {};
+    readonly retryWindow = new RetryWindow();
     /** The changes of settings that this run has made on controllers. */
     readonly settingChanges: FinishedChange[] = [];
     /** The warnings of undeclared settings that adoptions have printed, each with the first node that had them. */

@@ -17,6 +17,7 @@ import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/options/secrets";
 import type { InstallContext, HostContext } from "./operation";
 import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
+import { unlessInterrupted } from "../basics/retry-scope";
 
 type Hook = keyof HookInputs;
 type HookContext = HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>;
@@ -182,12 +183,12 @@ export async function runCommands(
     const errorDetails = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
         const name = `${commandsInput}[${index}]`;
-        const { exitCode, output } = await runExclusively(target, command, { stage, deadline }).catch(
-            (error: unknown) => {
-                if (!(error instanceof TimeoutError)) throw error;
-                throw new CommandError({ ...errorDetails, what: `${name} did not finish within \`${timeoutInput}\`` });
-            },
-        );
+        const { exitCode, output } = await unlessInterrupted(`${target.address} ${name}`, () =>
+            runExclusively(target, command, { stage, deadline }),
+        ).catch((error: unknown) => {
+            if (!(error instanceof TimeoutError)) throw error;
+            throw new CommandError({ ...errorDetails, what: `${name} did not finish within \`${timeoutInput}\`` });
+        });
         const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);
         if (exitCode !== 0)
             throw new CommandError({ ...errorDetails, what: `${name} failed`, exitCode, output: redacted });

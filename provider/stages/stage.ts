@@ -176,7 +176,7 @@ export async function retryTransientApiErrors<T>(
         const isTransient = error instanceof KubeError && error.retryable && !deadline.expired;
         return isTransient ? { pendingReason: reasonOf(error) } : { done: result };
     };
-    const result = await waitFor({ stage: name, deadline, poll });
+    const result = await waitFor({ stage: name, deadline, poll, waitsInCalls: true });
     if (result.status === "rejected") throw result.reason;
     return result.value;
 }

@@ -5,16 +5,14 @@ import { ConnectionError, LockError, RefusedError } from "../../provider/basics/
 import { type RetryRequest, RetryTracker, toRetryOrThrow } from "../../provider/operations/reconcile/retry-policy";
 import type { SessionPurpose } from "../../provider/operations/reconcile/session";
 import { newProgress } from "../../provider/stages/operation";
+import { testRetryScope } from "../world/support/retry-scope";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });
 const itself = new RefusedError({ stage: "looking", what: "it is this machine" });
 
 async function rounds(ends: readonly RetryRequest[], purpose: SessionPurpose = "change") {
     const lines: string[] = [];
-    const retries = new RetryTracker(
-        purpose,
-        textLog((text) => void lines.push(text)),
-    );
+    const retries = new RetryTracker(purpose, testRetryScope({ log: textLog((text) => void lines.push(text)) }));
     for (const end of ends) await retries.wait(end);
     return { lines, known: retries.ownAddresses };
 }
@@ -85,14 +83,18 @@ describe("the retries of an operation", () => {
 
     it("follow a lost connection before the first change, and afterwards only if the change is resumable", () => {
         const begun = { ...newProgress(), hasStartedChanges: true };
-        assert.equal(toRetryOrThrow(lost, newProgress(), false).retryReason, "helper-lost");
-        assert.equal(toRetryOrThrow(lost, newProgress(), true).retryReason, "helper-removed");
-        assert.equal(toRetryOrThrow(lost, { ...begun, isResumable: true }, false).retryReason, "helper-lost");
-        assert.throws(() => toRetryOrThrow(lost, begun, false), lost);
+        assert.equal(toRetryOrThrow(lost, { progress: newProgress() }, false).retryReason, "helper-lost");
+        assert.equal(toRetryOrThrow(lost, { progress: newProgress() }, true).retryReason, "helper-removed");
+        assert.equal(
+            toRetryOrThrow(lost, { progress: { ...begun, isResumable: true } }, false).retryReason,
+            "helper-lost",
+        );
+        assert.throws(() => toRetryOrThrow(lost, { progress: begun }, false), lost);
+        assert.equal(toRetryOrThrow(lost, { progress: begun, isRemoving: true }, false).retryReason, "outage");
     });
 
     it("never follow a refusal or a lock error", () => {
         for (const error of [itself, new LockError({ stage: "locking", what: "it is held" })])
-            assert.throws(() => toRetryOrThrow(error, newProgress(), false), error);
+            assert.throws(() => toRetryOrThrow(error, { progress: newProgress(), isRemoving: true }, false), error);
     });
 });

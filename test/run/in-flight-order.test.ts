@@ -14,6 +14,7 @@ import {
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";
 import { trackedNode } from "./tracked-node";
+import { testRetryScope } from "../world/support/retry-scope";
 
 const queues = new NamedQueues();
 
@@ -27,7 +28,7 @@ const FAILURE = new Error("it failed");
 const REFUSED = new RefusedError({ stage: "planning the operation", what: "refused" });
 
 async function untilDone(round: () => Promise<RoundOutcome<void>>): Promise<void> {
-    const retries = new RetryTracker("change", silentLog);
+    const retries = new RetryTracker("change", testRetryScope());
     for (let end = await round(); "retryReason" in end; end = await round()) await retries.wait(end);
 }
 

@@ -1,6 +1,7 @@
 import type { Etcd3, IOptions } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
 import { MissingCredentialsError, MkeError } from "../../basics/errors";
+import { retrying } from "../../basics/retry";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
 import { classifyEtcdError, isCompacted, isMemberNotFound } from "./errors";
@@ -19,6 +20,8 @@ const SERVER_NAME = "localhost";
 const KEY_PREFIX = "/pulumi-mke/";
 /** A value has up to 1.5 MiB. */
 const PAGE_SIZE = 50;
+/** Milliseconds. After a failed connection, gRPC rejects all calls for about this long. */
+const RECONNECT_PAUSE = 100;
 
 /** PEM. The key grants full access to etcd, so it stays in memory and is never logged. */
 export interface EtcdCredentials {
@@ -32,6 +35,8 @@ export interface EtcdOptions {
     readonly server?: { readonly host: string; readonly port: number };
     /** Milliseconds for one call, dialling included; default 10 000. */
     readonly timeout?: number;
+    /** Reads wait for the end of an outage. Not for a member whose health is being checked. */
+    readonly waitsForRecovery?: boolean;
 }
 
 /**
@@ -80,14 +85,14 @@ export async function openEtcd(
     credentials: EtcdCredentials,
     options: EtcdOptions = {},
 ): Promise<EtcdWithRanges> {
-    const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT_MS } = options;
+    const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT_MS, waitsForRecovery = false } = options;
     const { Etcd3 } = await loadEtcd();
     const tunnel = await Tunnel.open(host, server, timeout);
     const client = new Etcd3(clientOptions(tunnel.port, credentials, timeout));
-    return new EtcdClient(host.address, client, tunnel);
+    return new EtcdClient(host.address, client, tunnel, waitsForRecovery);
 }
 
-/** Disables retries. The caller decides whether to retry, based on the error's `retryable`. */
+/** Disables the library's retries, which would also repeat writes. */
 function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout: number): IOptions {
     return {
         hosts: `https://127.0.0.1:${port}`,
@@ -96,7 +101,7 @@ function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout
         faultHandling: { global: noRetries, host: () => noRetries },
         grpcOptions: {
             "grpc.ssl_target_name_override": SERVER_NAME,
-            "grpc.initial_reconnect_backoff_ms": 100,
+            "grpc.initial_reconnect_backoff_ms": RECONNECT_PAUSE,
             "grpc.max_reconnect_backoff_ms": 1000,
             "grpc.enable_retries": 0,
             // The default of 4 MiB is less than a page of large Secrets.
@@ -121,10 +126,11 @@ class EtcdClient implements EtcdWithRanges {
         private readonly address: string,
         private readonly client: Etcd3,
         private readonly tunnel: Tunnel,
+        private readonly waitsForRecovery: boolean,
     ) {}
 
     async members({ linearizable } = { linearizable: true }): Promise<EtcdMembers> {
-        const { header, members } = await this.call("listing members", () =>
+        const { header, members } = await this.read("listing members", () =>
             this.client.cluster.memberList({ linearizable }),
         );
         return {
@@ -139,7 +145,7 @@ class EtcdClient implements EtcdWithRanges {
     }
 
     async status(): ReturnType<Etcd["status"]> {
-        const { header, leader, isLearner, version, dbSize } = await this.call("status", () =>
+        const { header, leader, isLearner, version, dbSize } = await this.read("status", () =>
             this.client.maintenance.status(),
         );
         const leaderId = BigInt(leader);
@@ -154,7 +160,7 @@ class EtcdClient implements EtcdWithRanges {
     }
 
     async alarms(): Promise<readonly string[]> {
-        const { alarms } = await this.call("alarms", () => this.client.maintenance.alarm({ action: "Get" }));
+        const { alarms } = await this.read("alarms", () => this.client.maintenance.alarm({ action: "Get" }));
         return alarms.map(({ alarm, memberID }) => `${alarm.toUpperCase()} on ${memberIdToHex(BigInt(memberID))}`);
     }
 
@@ -177,7 +183,7 @@ class EtcdClient implements EtcdWithRanges {
     }
 
     async getValue(name: string): Promise<StoredEtcdValue | undefined> {
-        const { kvs } = await this.call(`reading ${KEY_PREFIX}${name}`, () =>
+        const { kvs } = await this.read(`reading ${KEY_PREFIX}${name}`, () =>
             this.client.get(`${KEY_PREFIX}${name}`).exec(),
         );
         const [entry] = kvs;
@@ -195,7 +201,7 @@ class EtcdClient implements EtcdWithRanges {
         let start = Buffer.from(directory);
         for (;;) {
             const range = { key: start, range_end: end, limit: PAGE_SIZE };
-            const { kvs, more } = await this.call(`reading ${directory}`, () =>
+            const { kvs, more } = await this.read(`reading ${directory}`, () =>
                 this.client.kv.range(range, callOptionsFor(deadline)),
             );
             // A copy lets the rest of the response be freed.
@@ -218,7 +224,7 @@ class EtcdClient implements EtcdWithRanges {
     }
 
     async usage(): ReturnType<EtcdWithMaintenance["usage"]> {
-        const { header, dbSize, dbSizeInUse } = await this.call("status", () => this.client.maintenance.status());
+        const { header, dbSize, dbSizeInUse } = await this.read("status", () => this.client.maintenance.status());
         return { size: Number(dbSize), sizeInUse: Number(dbSizeInUse), revision: header.revision };
     }
 
@@ -240,7 +246,7 @@ class EtcdClient implements EtcdWithRanges {
 
     async clearSpaceAlarms(): Promise<void> {
         const { maintenance } = this.client;
-        const { alarms } = await this.call("alarms", () => maintenance.alarm({ action: "Get", alarm: "Nospace" }));
+        const { alarms } = await this.read("alarms", () => maintenance.alarm({ action: "Get", alarm: "Nospace" }));
         for (const { memberID } of alarms)
             await this.call("clearing the alarm", () =>
                 maintenance.alarm({ action: "Deactivate", alarm: "Nospace", memberID }),
@@ -250,6 +256,11 @@ class EtcdClient implements EtcdWithRanges {
     close(): void {
         this.client.close();
         this.tunnel.close();
+    }
+
+    private read<T>(name: string, request: () => Promise<T>): Promise<T> {
+        const options = { waits: this.waitsForRecovery, firstPause: 2 * RECONNECT_PAUSE };
+        return retrying(() => this.call(name, request), options);
     }
 
     private async call<T>(name: string, request: () => Promise<T>): Promise<T> {

@@ -2,7 +2,8 @@ import { createHash, randomBytes } from "node:crypto";
 import { PassThrough, Transform, type Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError, ConnectionError, MkeError, TimeoutError } from "../../basics/errors";
+import { CommandError, ConnectionError, isDropped, MkeError, TimeoutError } from "../../basics/errors";
+import { retrying } from "../../basics/retry";
 import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { AbortPromise, StreamTail, type ExitStatus, type RemoteCommand } from "../ssh/remote-command";
@@ -18,6 +19,7 @@ import {
     type ScriptResult,
     type ScriptVariables,
 } from "./script-protocol";
+import { isRepeatableScript } from "./script-retries";
 import { buildScriptBody } from "./scripts";
 
 export interface ExpectedContent {
@@ -74,7 +76,18 @@ export class RootShell {
      * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError
      * if completion was not observed, in which case the script may or may not have run.
      */
-    async run(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptOutcome> {
+    run(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptOutcome> {
+        const attempt = (): Promise<ScriptOutcome> => this.runOnce(name, values, stage, deadline);
+        if (!isRepeatableScript(name, values)) return attempt();
+        return retrying(attempt, { waits: true, isSlow: true, deadline, mayRepeat: isDropped });
+    }
+
+    private async runOnce(
+        name: ScriptName,
+        values: ScriptVariables,
+        stage: string,
+        deadline: Deadline,
+    ): Promise<ScriptOutcome> {
         const task = await this.start({ kind: "program" }, stage, deadline);
         const stdout: Buffer[] = [];
         let length = 0;
@@ -195,6 +208,7 @@ export class RootShell {
                 stage,
                 host: this.host,
                 what: `the upload source ended early: ${content.errored.message}`,
+                dropped: isDropped(content.errored),
                 cause: error,
             });
         }
@@ -327,7 +341,7 @@ export class RootShell {
             termination === undefined
                 ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
                 : undefined;
-        return new ConnectionError({ stage, host: this.host, what, advice });
+        return new ConnectionError({ stage, host: this.host, what, advice, dropped: termination === undefined });
     }
 }
 

@@ -1,6 +1,7 @@
 import type { Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { InputError, messageOf } from "../../basics/errors";
+import { InputError, isDropped, messageOf } from "../../basics/errors";
+import { retrying } from "../../basics/retry";
 import type { HostMarker } from "../../model/host";
 import { HostVolumes } from "./host-volumes";
 import { LOADED_KEY_FILE_PATH } from "../../model/settings/key-change";
@@ -43,6 +44,9 @@ import {
     serviceName,
     resetScriptVariables,
 } from "./script-variables";
+
+/** Milliseconds within which a `k0s install` that has lost its connection normally ends. */
+const INSTALL_MS = 2000;
 
 /** A read-only view of a host over SSH. `bindToMachine` adds write access, for one specific machine. */
 export class UnboundSshHost extends SshHostView {
@@ -210,7 +214,13 @@ class SshHost extends UnboundSshHost implements Host {
 
     async installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void> {
         const values = { K0S: k0sPath, ROLE: role, FLAGS: joinLines(flags, this.address) };
-        await this.runScript("install-service", values, "installing the service", deadline, "k0s install failed");
+        let wasStarted = false;
+        const install = async (): Promise<void> => {
+            if (wasStarted && (await this.serviceState(role, deadline)) !== undefined) return;
+            wasStarted = true;
+            await this.runScript("install-service", values, "installing the service", deadline, "k0s install failed");
+        };
+        await retrying(install, { waits: true, isSlow: true, firstPause: INSTALL_MS, deadline, mayRepeat: isDropped });
     }
 
     /** Returns "busy", and runs nothing, while another user-supplied command is running on the host. */

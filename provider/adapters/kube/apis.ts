@@ -8,7 +8,8 @@ import type {
     setHeaderOptions,
 } from "@kubernetes/client-node" with { "resolution-mode": "import" };
 import { errorFromResponse } from "./errors";
-import type { HttpResponse, Transport } from "./transport";
+import { sendWithRetries } from "./retries";
+import type { HttpRequest, HttpResponse, Transport } from "./transport";
 
 type CallOptions = ReturnType<typeof setHeaderOptions>;
 
@@ -70,10 +71,11 @@ async function sendWithTransport(transport: Transport, context: RequestContext):
     return sendOrThrow(transport, request);
 }
 
-export async function sendOrThrow(
-    transport: Transport,
-    request: Parameters<Transport["send"]>[0],
-): Promise<HttpResponse> {
+export function sendOrThrow(transport: Transport, request: HttpRequest): Promise<HttpResponse> {
+    return sendWithRetries((attempt) => sendOnce(transport, attempt), request, transport.waitsForRecovery === true);
+}
+
+async function sendOnce(transport: Transport, request: HttpRequest): Promise<HttpResponse> {
     const response = await transport.send(request);
     if (response.status < 200 || response.status > 299) throw errorFromResponse(transport.address, request, response);
     return response;

@@ -68,6 +68,8 @@ export interface KubeOptions {
     readonly server: HostPort;
     /** Milliseconds for one call, dialling included; default 10 000. */
     readonly timeout?: number;
+    /** Calls wait for the end of an outage. Not for a server whose health is being checked. */
+    readonly waitsForRecovery?: boolean;
 }
 
 /**
@@ -99,8 +101,8 @@ export async function readApiAccess(
 
 /** Creates a client from known credentials. Every controller accepts them, because all share one CA. */
 export function openKube(sshHost: HostView, credentials: KubeCredentials, options: KubeOptions): Kube {
-    const { server, timeout = DEFAULT_TIMEOUT_MS } = options;
-    return new KubeClient(new KubeTransport(sshHost, server, credentials, timeout));
+    const { server, timeout = DEFAULT_TIMEOUT_MS, waitsForRecovery } = options;
+    return new KubeClient(new KubeTransport(sshHost, server, credentials, timeout, waitsForRecovery));
 }
 
 class KubeClient implements Kube {

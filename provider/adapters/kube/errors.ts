@@ -9,8 +9,10 @@ export const CONFLICT = 409;
 export const GONE = 410;
 export const INVALID = 422;
 const REQUEST_TIMEOUT = 408;
-const TOO_MANY_REQUESTS = 429;
+export const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
+/** These server errors come from a broken add-on or setting, or from a full etcd, and stay until that is repaired. */
+const LASTING_REASON = /webhook|^service unavailable$|space exceeded|decrypt|transform|audit event/i;
 const ADVICE_FORBIDDEN =
     "The admin certificate is not accepted. Check that it has not expired, and that the CA in this controller's pki/ is " +
     "the running cluster's, or name another controller in `cluster.controllers`.";
@@ -46,6 +48,7 @@ export function errorFromResponse(
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
         advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,
         ...outOfSpaceAdvice(reason),
+        ...(LASTING_REASON.test(reason) && { isTransient: false }),
     };
     return new KubeError(details, status, reason, causes);
 }

@@ -63,6 +63,8 @@ export interface Transport {
     readonly address: string;
     /** `https://<name>:<port>`: uses the name in the server's certificate, not its real address. */
     readonly url: string;
+    /** See `KubeOptions`. */
+    readonly waitsForRecovery?: boolean;
     /** Returns the response, whatever its status. */
     send(request: HttpRequest): Promise<HttpResponse>;
 }
@@ -92,6 +94,7 @@ export class KubeTransport implements Transport {
         credentials: KubeCredentials,
         /** Milliseconds for one call, dialling included. */
         private readonly timeout: number,
+        readonly waitsForRecovery = false,
     ) {
         this.agent = new TunnelAgent(sshHost, server, credentials, timeout);
     }
@@ -178,11 +181,13 @@ export class KubeTransport implements Transport {
     private toError({ method, path }: HttpRequest, cause: unknown): MkeError {
         if (cause instanceof MkeError) return cause;
         const reason = messageOf(cause);
+        const advice = certificateValidityAdvice(reason);
         return new ConnectionError({
             stage: "calling the Kubernetes API",
             host: this.sshHost.address,
             what: `${method} ${path.split("?")[0]} at ${formatHostPort(this.server)}: ${reason}`,
-            advice: certificateValidityAdvice(reason),
+            advice,
+            ...(advice !== undefined && { isTransient: false }),
             cause,
         });
     }

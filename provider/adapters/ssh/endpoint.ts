@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, type MkeError } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
+import { retrying } from "../../basics/retry";
 import type { Connection, ProxyConnection } from "../../model/inputs";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
@@ -92,8 +93,11 @@ export class SshEndpoint {
     }
 
     private async getSession(deadline: Deadline): Promise<SshSession> {
+        const connect = (): Promise<SshSession> => this.connections.getSession(this.pin, deadline);
+        // Only a host that has responded during this operation is awaited beyond `dialErrorLimit`.
+        const options = { waits: this.session !== undefined, firstPause: false, deadline } as const;
         for (;;) {
-            const session = await this.connections.getSession(this.pin, deadline);
+            const session = await retrying(connect, options);
             // If two first uses race, the first to connect pins the machine for both.
             this.peer ??= session.peer;
             if (peerKey(session.peer) === peerKey(this.peer)) return (this.session = session);

@@ -246,7 +246,7 @@ export class SshSession {
     }
 
     private connectionLostError(what: string): ConnectionError {
-        return new ConnectionError({ stage: "using the SSH connection", host: this.host, what });
+        return new ConnectionError({ stage: "using the SSH connection", host: this.host, what, dropped: true });
     }
 
     private onChannelOpened(): void {

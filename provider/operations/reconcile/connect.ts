@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
-import { LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
+import { isBriefOutage, LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
 import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
 import { recoverLoneController } from "./lone-controller";
@@ -73,6 +73,7 @@ export async function connectOrRequestRetry<T>(
                 error,
                 beforeRetry: () => waitForOtherOperations(leavingControllers, logOf(inputs)),
             };
+        if (isBriefOutage(error)) return { retryReason: "outage", error };
         // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
         // with the program's current credentials if they differ.
         const mayHaveStaleCredentials =

@@ -19,6 +19,7 @@ import { helperRemovedError } from "../../run/in-flight";
 import { throwIfStopped } from "./cancellation";
 import { type RoundOutcome, isConnectionLost } from "./retry-policy";
 import { connectViaOtherHelper, type Session } from "./session";
+import { isTransient } from "../../basics/errors";
 
 /**
  * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
@@ -60,7 +61,8 @@ export function withSlot<T>(
             return await action(held);
         } catch (error) {
             // A lost connection is not recorded, because the operation may still succeed through another controller.
-            if (!isConnectionLost(error)) run.failures.add(inputs, cluster.helperControllerFacts.clusterId);
+            const mayResume = isConnectionLost(error) || (node.isRemoving === true && isTransient(error));
+            if (!mayResume) run.failures.add(inputs, cluster.helperControllerFacts.clusterId);
             throw error;
         }
     });

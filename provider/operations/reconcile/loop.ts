@@ -14,6 +14,8 @@
  */
 import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
+import { inRetryScope } from "../../basics/retry-scope";
+import { assumeRecovery } from "../../decide/health/recovering-members";
 import type { SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import { isOtherMachine } from "../../decide/identity/identity";
@@ -30,7 +32,14 @@ import { runCancellable, throwIfStopped } from "./cancellation";
 import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withOperationLock } from "./locks";
 import { settleClusterEffects } from "./operation";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
-import { type RetryRequest, type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
+import { retryScopeOf } from "./retry-scope";
+import {
+    type RefusedOutcome,
+    type RetryRequest,
+    type RoundOutcome,
+    RetryTracker,
+    toRetryOrThrow,
+} from "./retry-policy";
 import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
@@ -49,7 +58,7 @@ export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>
         const outcome = await runChangeRound(session, task);
         return ("refused" in outcome ? task.resolveRefusal?.(outcome.refused) : undefined) ?? outcome;
     };
-    return runCancellable(node, () => runRounds(node, "change", round, task.abandon));
+    return runCancellable(node, () => runRounds(node, "change", round, task.abandon, task.action));
 }
 
 /** Inspects a node and changes nothing. */
@@ -61,13 +70,24 @@ export function observe<T>(node: ManagedNode, inspect: (session: Session) => Pro
  * Runs rounds until a round returns a result or a refusal. No lock or connection is held between rounds. `abandon` is
  * called instead of `round` if the cluster's only controller cannot start and the program allows giving the cluster up.
  */
-export async function runRounds<T>(
+export function runRounds<T>(
     node: ManagedNode,
     purpose: SessionPurpose,
     round: (session: Session) => Promise<RoundOutcome<T>>,
     abandon?: AbandonClusterHandler<T>,
+    action?: Action,
 ): Promise<T> {
-    const retries = new RetryTracker(purpose, logOf(node.inputs));
+    const scope = retryScopeOf(node, action);
+    return inRetryScope(scope, () => repeatRounds(node, purpose, round, abandon, new RetryTracker(purpose, scope)));
+}
+
+async function repeatRounds<T>(
+    node: ManagedNode,
+    purpose: SessionPurpose,
+    round: (session: Session) => Promise<RoundOutcome<T>>,
+    abandon: AbandonClusterHandler<T> | undefined,
+    retries: RetryTracker,
+): Promise<T> {
     for (;;) {
         // Stop if the Pulumi CLI has exited, because no result could be saved in the state.
         await requireEngine("looking for the cluster");
@@ -81,9 +101,10 @@ export async function runRounds<T>(
         if ("refused" in outcome) {
             // `begun` keeps the error from claiming that nothing has changed.
             const begun = outcome.refused.begun === true || node.progress.hasStartedChanges;
-            throw toRefusedError({ ...outcome.refused, begun }, node.inputs.host);
-        }
-        if ("retryReason" in outcome) await retries.wait(outcome);
+            const error = toRefusedError({ ...outcome.refused, begun }, node.inputs.host);
+            if (outcome.isTransient !== true) throw error;
+            await retries.wait({ retryReason: "outage", error });
+        } else if ("retryReason" in outcome) await retries.wait(outcome);
         else for (const deadNode of outcome.blockingDeadNodes) await removeBlockingDeadNode(node, deadNode);
     }
 }
@@ -96,7 +117,7 @@ async function runRoundAndCloseSession<T>(
     try {
         return await round(session);
     } catch (error) {
-        return avoidRejectingHelper(session, error) ?? toRetryOrThrow(error, node.progress, session.isHelperRemoved());
+        return avoidRejectingHelper(session, error) ?? toRetryOrThrow(error, node, session.isHelperRemoved());
     } finally {
         // Concurrent operations read these two fields, which are valid for one round only.
         node.helper = undefined;
@@ -149,7 +170,8 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     if (isRefusal(plan)) {
         // A refusal normally ends the operation here. But etcd can look broken while another operation holds the
         // control plane lock and changes the members. A refusal that may be due to that is rechecked under the lock.
-        if (!(await shouldReplanUnderLock(session, plan, wasControlPlaneLocked))) return { refused: plan };
+        if (!(await shouldReplanUnderLock(session, plan, wasControlPlaneLocked)))
+            return refusedOutcome(task, facts, plan);
     } else {
         await task.prepare?.({ session, facts, plan, held: NO_LOCK });
     }
@@ -179,7 +201,7 @@ async function replanAndApply<P extends Plan, T>(
     if (helperRetry !== undefined) return helperRetry;
     if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
     if (isRefusal(plan)) {
-        if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return { refused: plan };
+        if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return refusedOutcome(task, facts, plan);
         // Concurrent operations of this run may have caused the refusal or may resolve it, so try another round.
         return { retryReason: "others-changed", error: toRefusedError(plan, node.inputs.host) };
     }
@@ -190,6 +212,12 @@ async function replanAndApply<P extends Plan, T>(
     await task.beforeRemovingDead?.({ session, facts, plan, held });
     announceWipedRemovals(run, facts.cluster, deadNodes);
     return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
+}
+
+function refusedOutcome<P extends Plan, T>(task: Task<P, T>, facts: Facts, refused: Refusal): RefusedOutcome {
+    // A refusal with `shouldRecheck` has had its wait.
+    const cluster = refused.shouldRecheck ? undefined : assumeRecovery(facts.cluster);
+    return { refused, isTransient: cluster !== undefined && !isRefusal(task.plan({ ...facts, cluster })) };
 }
 
 /** Removes a dead node that blocks this operation. The removal takes its own lock, and is attempted once per host. */

@@ -68,6 +68,7 @@ export async function removeNode(round: ReconcileRound<RemovePlan>, options: Rem
     // unreachable. Setting `hasStartedChanges` rules out such retries, unless `isResumable` is set.
     await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.hasStartedChanges = true;
+    session.node.isRemoving = removal.recordAs === "remove";
     if (operation.kind !== "worker") return removeController(operation, removal);
     // If the user permits removing dead nodes, allow a retry after a lost connection. Should the host have died, the
     // retry only removes the worker from the cluster.

@@ -8,15 +8,16 @@ import {
     ApiError,
     ConnectionError,
     HostChangedError,
+    isTransient,
     LockError,
     MkeError,
     reasonOf,
     RefusedError,
 } from "../../basics/errors";
-import type { Log } from "../../basics/log";
+import { OutageWait } from "../../basics/retry";
+import { type RetryScope } from "../../basics/retry-scope";
 import type { Refusal } from "../../decide/plans/refusal";
-import type { Progress } from "../../stages/operation";
-import type { DeadNode, SessionPurpose } from "./session";
+import type { DeadNode, ManagedNode, SessionPurpose } from "./session";
 import { PROBE_STAGE } from "./target";
 
 interface RetryPolicy {
@@ -34,6 +35,8 @@ const helperRetryMessage = (reason: string): string => `looking for a controller
 
 /** The reasons to start another round, and how often each is allowed. */
 const RETRY_POLICIES = {
+    /** A transient error. The limit is the time that the run waits for this cluster (basics/retry-window.ts). */
+    outage: { maxRetries: UNLIMITED },
     /** The helper turned out to be the node itself, under another address. */
     "helper-is-target": { maxRetries: ONCE },
     /** The helper stopped responding. This can happen several times while a change is queued behind other nodes. */
@@ -85,23 +88,29 @@ export interface RetryRequest {
     readonly error?: MkeError;
 }
 
+export interface RefusedOutcome {
+    readonly refused: Refusal;
+    /** The only cause is a controller that may be restarting. */
+    readonly isTransient?: boolean;
+}
+
 /** The outcome of a round: a result, a refusal, a retry, or dead nodes to remove before the next round. */
 export type RoundOutcome<T> =
-    | { readonly done: T }
-    | { readonly refused: Refusal }
-    | RetryRequest
-    | { readonly blockingDeadNodes: readonly DeadNode[] };
+    { readonly done: T } | RefusedOutcome | RetryRequest | { readonly blockingDeadNodes: readonly DeadNode[] };
 
 /** Counts the retries of one operation. */
 export class RetryTracker {
     /** Helper addresses that turned out to belong to the node itself. */
     readonly ownAddresses: string[] = [];
     private readonly counts = new Map<string, number>();
+    private readonly outageWait: OutageWait;
 
     constructor(
         private readonly purpose: SessionPurpose,
-        private readonly log: Log,
-    ) {}
+        private readonly scope: RetryScope,
+    ) {
+        this.outageWait = new OutageWait(scope);
+    }
 
     /** Returns when the next round may start, and throws if there are no retries left. */
     async wait({ retryReason, ownAddress = "", beforeRetry, error }: RetryRequest): Promise<void> {
@@ -109,9 +118,15 @@ export class RetryTracker {
         const count = (this.counts.get(retryReason + ownAddress) ?? 0) + 1;
         this.counts.set(retryReason + ownAddress, count);
         if (error !== undefined && count > maxRetries[this.purpose]) throw error;
+        if (error !== undefined && retryReason === "outage" && !(await this.mayOutlast(error))) throw error;
         const reason = (await beforeRetry?.()) ?? error;
-        if (message !== undefined) this.log.line(message(reason === undefined ? "" : reasonOf(reason)));
+        if (message !== undefined) this.scope.log.line(message(reason === undefined ? "" : reasonOf(reason)));
         if (retryReason === "helper-is-target") this.ownAddresses.push(ownAddress);
+    }
+
+    /** A new round would reach a command whose outcome is unknown, and fail there. */
+    private async mayOutlast(error: MkeError): Promise<boolean> {
+        return this.scope.interruptedCommands.size === 0 && this.outageWait.pause(error);
     }
 }
 
@@ -128,15 +143,17 @@ export class OwnHelperError extends RefusedError {
 
 /**
  * Turns the error of a round into a retry, or rethrows it. Once the operation has started to apply its plan, it may
- * switch to another helper only if the connection was lost and the interrupted work `isResumable`.
+ * switch to another helper only if the connection was lost and the interrupted work `isResumable`. A removal
+ * also resumes after any other transient error. A join does not, because a new round could reset its host.
  */
 export function toRetryOrThrow(
     error: unknown,
-    { hasStartedChanges, isResumable }: Progress,
+    { progress: { hasStartedChanges, isResumable }, isRemoving }: Pick<ManagedNode, "progress" | "isRemoving">,
     isHelperRemoved: boolean,
 ): RetryRequest {
     if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", ownAddress: error.helper, error };
     if (error instanceof HostChangedError) return { retryReason: "host-changed", error };
+    if (isRemoving === true && isResumable !== true && isTransient(error)) return { retryReason: "outage", error };
     if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
     if (hasStartedChanges && !(isResumable === true && isConnectionLost(error))) throw error;
     return { retryReason: isHelperRemoved ? "helper-removed" : "helper-lost", error };

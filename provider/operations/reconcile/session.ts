@@ -32,7 +32,6 @@ import type { DepartingNode } from "../../model/program/intent";
 import { parseLostHosts } from "../../model/recovery/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
 import { withJoinVersion } from "../../model/versions/upgrade";
-import type { TrackedNode } from "../../run/in-flight";
 import { withCredentials } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
@@ -40,6 +39,10 @@ import type { NodeOutputs } from "../../state/outputs";
 import { readPreviousControllers } from "../inventory/previous-controllers";
 import { expectedPaths, reprobeWithActualPaths, probePaths } from "./layout";
 import { shortTimeoutSeconds, logOf, openTarget } from "./target";
+import { retrying } from "../../basics/retry";
+import { inRetryScope } from "../../basics/retry-scope";
+import { type RetriedNode, retryScopeOf, retryWindowOf } from "./retry-scope";
+import { isBriefOutage } from "../../cluster/no-helper";
 
 /** Seconds to find a helper. Allows for several unreachable controllers to time out. */
 const FIND_HELPER_SECONDS = 120;
@@ -50,12 +53,14 @@ const OTHER_HELPER_SECONDS = 30;
  * The Pulumi resource that an operation acts on, with the data that the operation keeps across rounds. This is not a
  * Kubernetes Node object.
  */
-export interface ManagedNode extends TrackedNode {
+export interface ManagedNode extends RetriedNode {
     /** State shared by all operations of the current Pulumi command. */
     readonly run: Run;
     progress: Progress;
     /** The host as it was last probed. A probe can succeed although no helper is found. */
     lastProbe?: HostFacts;
+    /** The operation is a removal that has begun. After a transient error, a new round finishes it. */
+    isRemoving?: boolean;
     /** The resource is not in the state yet. */
     readonly isNew?: true;
     /** Addresses of the controllers to try last as the helper, for example because their k0s is too new for a join. */
@@ -170,6 +175,7 @@ export async function openSession(
         target: inputs.host,
         targetAliases: ownAddresses,
         rejectingHosts: node.rejections?.hosts ?? [],
+        wasReached: retryWindowOf(node).wasReached,
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         readUnfinishedRecords,
         readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
@@ -194,6 +200,8 @@ export async function openSession(
         releaseTarget();
         throw node.rejections?.error ?? error;
     });
+    node.reachedClusterId = cluster.helperControllerFacts.clusterId;
+    retryWindowOf(node).wasReached = true;
     return {
         node,
         run,
@@ -248,14 +256,17 @@ function createTargetProbes(node: ManagedNode, target: HostView, { probesEarly }
     };
 }
 
-/** Runs a read-only action once, without the loop's retries. */
-export async function withSession<T>(node: ManagedNode, action: (session: Session) => T | Promise<T>): Promise<T> {
-    const session = await openSession(node, "read");
-    try {
-        return await action(session);
-    } finally {
-        session.close();
-    }
+/** Runs a read-only action once, without the loop's rounds. */
+export function withSession<T>(node: ManagedNode, action: (session: Session) => T | Promise<T>): Promise<T> {
+    return inRetryScope(retryScopeOf(node), async () => {
+        const options = { waits: "always", firstPause: false, mayRepeat: isBriefOutage } as const;
+        const session = await retrying(() => openSession(node, "read"), options);
+        try {
+            return await action(session);
+        } finally {
+            session.close();
+        }
+    });
 }
 
 /** Probes the target. If the target is a controller, concurrent operations share a single probe of it. */

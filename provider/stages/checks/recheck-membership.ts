@@ -10,10 +10,12 @@ import {
     type QuorumDecision,
 } from "../../decide/etcd/quorum";
 import { RefusedError } from "../../basics/errors";
-import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
 import { requireDead } from "./verify-dead";
+import { retrying } from "../../basics/retry";
+import { assumeRecovery } from "../../decide/health/recovering-members";
 
 const READ_SECONDS = 30;
 
@@ -49,50 +51,62 @@ export async function requireRemovable(
     id: bigint,
     method: LeaveMethod,
 ): Promise<void> {
-    const facts = await requireUnchangedMembership(operation, stage);
-    const { members } = facts;
-    const member = members.find((candidate) => candidate.id === id);
-    if (member === undefined) return;
-    // The machine that was presumed dead may have come back during the backup that precedes the removal.
-    if (operation.presumedDeadNode !== undefined) requireDead(operation, operation.presumedDeadNode, facts);
-    const removal = toMemberRemoval(member, members, operation.inputs.cluster.minControllers);
-    throwIfRefused(operation, stage, members, mayRemove(removal));
     const protocol = membershipProtocolOf(operation.cluster.helperControllerFacts.k0sVersion);
-    // "member-remove" calls etcd through another controller and needs no further check.
-    if (method === "member-remove") return;
-    // "spec-leave" asks k0s to remove the member. k0s may stop the member before its removal is committed, so recheck
-    // that the remaining members could commit it.
-    const isMethodStillSafe = chooseLeaveMethod({ ...removal, protocol, hasEtcdMember: true }) === method;
-    if (isMethodStillSafe) return;
-    throwIfRefused(operation, stage, members, {
-        ok: false,
-        why: "etcd could not commit the removal if it stopped first",
-        advice: RECOVER_OTHERS_ADVICE,
-    });
+    await requireQuorum(
+        operation,
+        stage,
+        (facts) => {
+            const member = facts.members.find((candidate) => candidate.id === id);
+            if (member === undefined) return undefined;
+            const removal = toMemberRemoval(member, facts.members, operation.inputs.cluster.minControllers);
+            const decision = mayRemove(removal);
+            // "member-remove" calls etcd through another controller and needs no further check.
+            if (!decision.ok || method === "member-remove") return decision;
+            // "spec-leave" asks k0s to remove the member. k0s may stop the member before its removal is committed, so recheck
+            // that the remaining members could commit it.
+            if (chooseLeaveMethod({ ...removal, protocol, hasEtcdMember: true }) === method) return decision;
+            return {
+                ok: false,
+                why: "etcd could not commit the removal if it stopped first",
+                advice: RECOVER_OTHERS_ADVICE,
+            };
+        },
+        id,
+    );
 }
 
 /** A join needs every member healthy at the moment it starts. */
-export async function requireJoinable(operation: Operation, stage: string): Promise<void> {
-    const { members } = await requireUnchangedMembership(operation, stage);
+export function requireJoinable(operation: Operation, stage: string): Promise<void> {
     const { maxControllers } = operation.inputs.cluster;
-    throwIfRefused(operation, stage, members, mayAdd(toMemberAddition(members, maxControllers)));
+    return requireQuorum(operation, stage, ({ members }) => mayAdd(toMemberAddition(members, maxControllers)));
 }
 
-function throwIfRefused(
-    { inputs }: Operation,
+/** Throws unless `decide` permits the step. Waits for members that may only be restarting. */
+function requireQuorum(
+    operation: Operation,
     stage: string,
-    members: readonly Member[],
-    decision: QuorumDecision,
-): void {
-    if (decision.ok) return;
-    throw new RefusedError({
-        stage,
-        host: inputs.host,
-        what: decision.why,
-        output: members.map(describeMemberHealth).join("\n"),
-        advice: `This changed while the operation was under way; etcd was not touched. ${decision.advice} Then run again.`,
-        topic: "quorum",
-    });
+    decide: (facts: ClusterFacts) => QuorumDecision | undefined,
+    departingId?: bigint,
+): Promise<void> {
+    const check = async (): Promise<void> => {
+        const facts = await requireUnchangedMembership(operation, stage);
+        // The machine that was presumed dead may have come back during the backup that precedes the removal.
+        if (operation.presumedDeadNode !== undefined && facts.members.some(({ id }) => id === departingId))
+            requireDead(operation, operation.presumedDeadNode, facts);
+        const decision = decide(facts);
+        if (decision?.ok !== false) return;
+        const recovered = assumeRecovery(facts);
+        throw new RefusedError({
+            stage,
+            host: operation.inputs.host,
+            what: decision.why,
+            output: facts.members.map(describeMemberHealth).join("\n"),
+            advice: `This changed while the operation was under way; etcd was not touched. ${decision.advice} Then run again.`,
+            topic: "quorum",
+            isTransient: recovered !== undefined && decide(recovered)?.ok === true,
+        });
+    };
+    return retrying(check, { waits: true, firstPause: false });
 }
 
 function formatMemberIds(members: readonly { readonly id: bigint }[]): string {

@@ -45,6 +45,7 @@ import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./own
 import { hostRefusal } from "../refusal";
 import { manifestNameOf } from "../../model/machine/manifest-files";
 import { findWritePermissions, keepCopies, type WritePermission } from "./replaceable-files";
+import { retryingTransfer } from "../../basics/retry";
 
 const CHECK_STAGE = "checking files";
 const COPY_STAGE = "copying files";
@@ -390,7 +391,9 @@ function upload(
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
         operation.target.putFile(destination, content, { size, sha256 }, reportingDeadline);
     const bytes = Buffer.from(file.content ?? "");
-    return file.source === undefined
-        ? send({ size: bytes.length, content: Readable.from([bytes]) })
-        : withSharedFile(file.source, COPY_STAGE, send);
+    return retryingTransfer(deadline, () =>
+        file.source === undefined
+            ? send({ size: bytes.length, content: Readable.from([bytes]) })
+            : withSharedFile(file.source, COPY_STAGE, send),
+    );
 }

@@ -13,6 +13,7 @@ import { openRegistry, type RegistryContext } from "../mke/registry-access";
 import { loggedStage, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
 import { joinVersionOf } from "../checks/preflight";
+import { retryingTransfer } from "../../basics/retry";
 
 const STAGE = "staging k0s";
 
@@ -104,7 +105,16 @@ export type BinaryTarget = RegistryContext & Pick<HostContext, "target" | "hostF
  * Writes the binary from the source that the inputs specify, or calls `fallback` if they specify none. Returns a
  * description of the source, for the log.
  */
-export async function transferBinary(
+export function transferBinary(
+    operation: BinaryTarget,
+    path: string,
+    deadline: Deadline,
+    fallback: () => Promise<string>,
+): Promise<string> {
+    return retryingTransfer(deadline, () => transferBinaryOnce(operation, path, deadline, fallback));
+}
+
+async function transferBinaryOnce(
     operation: BinaryTarget,
     path: string,
     deadline: Deadline,

@@ -3,6 +3,7 @@ import { messageOf } from "../../basics/errors";
 import type { HostedArchive, StoredFile } from "../../model/recovery/backups";
 import type { Operation } from "../operation";
 import { describeArchive } from "./backup-archive";
+import { retryingTransfer } from "../../basics/retry";
 
 /** Milliseconds to reach the host that has the archive. It may be dead, which must not hold up its removal. */
 const REACH_TIMEOUT_MS = 20_000;
@@ -56,7 +57,7 @@ async function copyArchiveToHelper(
             .putFile(file, content, { size, sha256 }, deadline)
             .finally(() => content.destroy());
     };
-    await copy(archive);
+    await retryingTransfer(deadline, () => copy(archive));
     // The archive can be restored without its bundles, which are far larger and may not fit.
     for (const bundle of bundles)
         await copy(bundle).catch((error: unknown) =>

@@ -24,6 +24,7 @@ import {
     isMembershipChange,
 } from "./backup-archive";
 import { handOverFirstBackup } from "./backup-handover";
+import { retryingTransfer } from "../../basics/retry";
 
 const PRE_BACKUP_STAGE = "pre-operation backup";
 
@@ -109,7 +110,7 @@ async function takeNewBackup(operation: Operation, trigger: BackupTrigger, deadl
     const context = trigger.when === "after" ? await readBackupContext(operation) : undefined;
     const archive = await (directory === undefined
         ? backUpOnHelper(operation, trigger, deadline)
-        : backUpToDirectory(operation, trigger, directory, deadline));
+        : retryingTransfer(deadline, () => backUpToDirectory(operation, trigger, directory, deadline)));
     if (context !== undefined) {
         // If etcd has a single member after a controller was added, that controller has just created the cluster.
         const isOfNewCluster = trigger.change === "add" && context.memberIds.length === 1;

@@ -9,6 +9,7 @@ import type { HostOperation, Operation } from "../operation";
 import { requireRemovable } from "../checks/recheck-membership";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
+import { withoutWaiting } from "../../basics/retry-scope";
 
 const STAGE = "leaving etcd";
 /**
@@ -98,7 +99,8 @@ function pollLeave<T>({ inputs }: Operation, deadline: Deadline, poll: () => Pro
 
 async function requestLeave(operation: Operation, etcdMember: EtcdMemberObject, memberId: bigint): Promise<void> {
     const patch = { leave: true, annotations: leaveAnnotations(operation, memberId) };
-    await operation.cluster.kube.patchEtcdMember(etcdMember.name, etcdMember.uid, patch);
+    // After an outage, the check of quorum that precedes this request would be outdated.
+    await withoutWaiting(() => operation.cluster.kube.patchEtcdMember(etcdMember.name, etcdMember.uid, patch));
 }
 
 /** Records the operation and the member, so that a later run recognises its own interrupted removal (safety.md 11). */

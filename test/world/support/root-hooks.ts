@@ -2,6 +2,7 @@
 import { join, relative } from "node:path";
 import type { Context } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
+import { RETRY_TIMING } from "../../../provider/basics/retry-window";
 import { Simulation } from "../sim";
 import { useTransport } from "../sim/servers/in-memory";
 import { restoreRealClients } from "./fake-operation";
@@ -9,6 +10,9 @@ import { runsInMemory } from "./in-memory-files";
 import { newRun } from "./provider";
 import { isCi, missingInCi } from "./prerequisites";
 import { root } from "./root";
+
+// Mocha's own process runs in real time. Scenes run in a child process, with the real window.
+RETRY_TIMING.window = 1000;
 
 /** Mocha runs these hooks in every worker. Hooks that a shared module declared would apply only to the first file. */
 export const mochaHooks = { beforeAll: selectTransport, afterEach: resetProcessState, afterAll: resetProcessState };

@@ -1,0 +1,52 @@
+/** The async context in which the reconcile loop states whether an operation's calls may wait for an outage to end. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { ConnectionError, isDropped } from "./errors";
+import type { Log } from "./log";
+import type { RetryWindow } from "./retry-window";
+
+export interface RetryScope {
+    readonly log: Log;
+    readonly window: () => RetryWindow;
+    /** False after Ctrl-C, and while an error may be the effect of the operation's own change. */
+    readonly mayWait: () => boolean;
+    /** True if the operation can start over through another controller, which is faster than waiting for a lost one. */
+    readonly canStartOver: () => boolean;
+    /** The user's commands whose outcome is unknown, each with the error that hid it. */
+    readonly interruptedCommands: Map<string, ConnectionError>;
+}
+
+interface RetryContext {
+    readonly scope: RetryScope;
+    readonly forbidsWaiting: boolean;
+}
+
+const contexts = new AsyncLocalStorage<RetryContext>();
+
+export function inRetryScope<T>(scope: RetryScope, run: () => Promise<T>): Promise<T> {
+    return contexts.run({ scope, forbidsWaiting: contexts.getStore()?.forbidsWaiting ?? false }, run);
+}
+
+/** For a caller that has its own loop, or that must see an outage: its calls are repeated at most once. */
+export function withoutWaiting<T>(run: () => Promise<T>): Promise<T> {
+    const context = contexts.getStore();
+    return context === undefined ? run() : contexts.run({ ...context, forbidsWaiting: true }, run);
+}
+
+export function currentRetryContext(): RetryContext | undefined {
+    return contexts.getStore();
+}
+
+/** Runs a user's command, unless this operation has already started it and lost the connection. */
+export async function unlessInterrupted<T>(key: string, run: () => Promise<T>): Promise<T> {
+    const interrupted = contexts.getStore()?.scope.interruptedCommands;
+    const earlier = interrupted?.get(key);
+    if (earlier !== undefined) throw new ConnectionError({ ...earlier.details, retryable: false });
+    try {
+        return await run();
+    } catch (error) {
+        if (!isDropped(error)) throw error;
+        const explained = error.withAddedAdvice("The command may have run, so this run does not repeat it.");
+        interrupted?.set(key, explained);
+        throw explained;
+    }
+}

@@ -1,0 +1,25 @@
+/** Milliseconds. Tests that run in real time shorten the window. */
+export const RETRY_TIMING = { window: 60_000 };
+
+/**
+ * The time that a run waits for one cluster after a transient error. All operations share it, so a lasting outage
+ * delays the run once, however many nodes and calls it affects.
+ */
+export class RetryWindow {
+    /** This run has connected to the cluster, so an outage has only just begun. */
+    wasReached = false;
+    private endsAt: number | undefined;
+    private lastErrorAt = -Infinity;
+
+    /** Returns the end of the window, as a value of `performance.now()`. An error after a recovery, or after a quiet minute, opens a new one. */
+    recordError(): number {
+        if (this.endsAt === undefined || performance.now() - this.lastErrorAt > RETRY_TIMING.window)
+            this.endsAt = performance.now() + RETRY_TIMING.window;
+        this.lastErrorAt = performance.now();
+        return this.endsAt;
+    }
+
+    recordRecovery(): void {
+        this.endsAt = undefined;
+    }
+}

@@ -1,0 +1,171 @@
+/** An error that passes within a minute does not fail a run. One that lasts does, and no later than that. */
+import assert from "node:assert/strict";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import { isCordon, isScript, type Matcher } from "../../world/engine/events";
+import type { Scene, SceneStart } from "../../world/engine/scene";
+import type { RequestFailure, SimRequest } from "../../world/sim/model/requests";
+
+const START: SceneStart = {
+    plain: true,
+    cp: "c1 c2 c3",
+    pools: { pool: "w1 w2" },
+    role: "controller+worker",
+    balancer: "nlb",
+};
+const WITHOUT_C3 = { cp: "c1 c2" };
+const WITHOUT_W1 = { pools: { pool: "w2" } };
+const WITH_C4 = { cp: "c1 c2 c3 c4" };
+
+type RequestMatcher = (request: SimRequest) => boolean;
+
+const isApi: RequestMatcher = ({ type }) => type === "api";
+const request =
+    (pattern: RegExp): RequestMatcher =>
+    ({ host, what }) =>
+        pattern.test(`${host} ${what}`);
+
+/** Fails the first matching request. Returns all matching requests, including later ones. */
+function failOnce({ sim }: Scene, matches: RequestMatcher, failure: RequestFailure): SimRequest[] {
+    const seen: SimRequest[] = [];
+    sim.world.requests.intercept((one) => (matches(one) && seen.push(one) === 1 ? failure : undefined));
+    return seen;
+}
+
+function failFor({ sim }: Scene, seconds: number, matches = isApi): void {
+    sim.world.clock.after(
+        seconds,
+        sim.world.requests.intercept((one) => (matches(one) ? 503 : undefined)),
+    );
+}
+
+function count({ sim }: Scene, matches: Matcher): number {
+    return sim.events.filter(matches).length;
+}
+
+async function timeFailure(scene: Scene, edit: Parameters<Scene["tryUp"]>[0]): Promise<[string, number]> {
+    const startedAt = scene.sim.now;
+    return [await scene.tryUp(edit), scene.sim.now - startedAt];
+}
+
+function removesC3(title: string, disturb: (scene: Scene) => unknown, log?: RegExp): SceneCase {
+    return {
+        title: `removes a controller in the same run if ${title}`,
+        start: START,
+        async play(scene) {
+            disturb(scene);
+            await scene.up(WITHOUT_C3);
+            assert.deepEqual([scene.erased, count(scene, isCordon)], [["c3"], 1]);
+            if (log !== undefined) assert.match(scene.log.join("\n"), log);
+        },
+    };
+}
+
+const isOnC2: RequestMatcher = (one) => isApi(one) && one.host === "c2";
+
+describeScenes("a transient error", __filename, [
+    removesC3(
+        "every API server is down at first",
+        (scene) => failFor(scene, 20),
+        /retrying for up to 60 s: .*none of the controllers/,
+    ),
+    removesC3(
+        "another member is down at first",
+        (scene) => failFor(scene, 20, isOnC2),
+        /retrying for up to 60 s: planning/,
+    ),
+    removesC3("every API server is down during the drain", (scene) => scene.once(isCordon, () => failFor(scene, 20))),
+    removesC3(
+        "another member is down after the drain",
+        (scene) => scene.once(isCordon, () => failFor(scene, 20, isOnC2)),
+        /retrying for up to 60 s: leaving etcd/,
+    ),
+    removesC3("etcd holds an election", (scene) =>
+        scene.once(isCordon, () => failOnce(scene, ({ type }) => type === "etcd", 500)),
+    ),
+    {
+        title: "finishes a removal in a new round if the reset loses its connection",
+        start: START,
+        async play(scene) {
+            const resets = failOnce(scene, request(/^c3 reset$/), "dropped");
+            await scene.up(WITHOUT_C3);
+            assert.deepEqual([scene.erased, resets.length], [["c3"], 2]);
+        },
+    },
+    {
+        title: "makes no host unreachable if its probe loses the connection",
+        start: { ...START, all: { onUnreachable: "remove-from-cluster" } },
+        async play(scene) {
+            const isLocking: Matcher = ({ values }) => values?.["body"]?.includes("holderIdentity") === true;
+            scene.once(isLocking, () => failOnce(scene, request(/^w1 probe$/), "dropped"));
+            await scene.up(WITHOUT_W1);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "resets no join, and repeats no write that was applied",
+        start: START,
+        async play(scene) {
+            const installs = failOnce(scene, request(/^c4 install-service$/), "lost");
+            const uploads = failOnce(scene, request(/^c4 take$/), "dropped");
+            const tokens = failOnce(scene, request(/ token-create$/), "dropped");
+            failOnce(scene, request(/^c4 write-file$/), "lost");
+            failOnce(scene, request(/POST .*\/leases$/), "lost");
+            await scene.up(WITH_C4);
+            assert.deepEqual([scene.erased, installs.length, tokens.length, uploads.length > 1], [[], 1, 2, true]);
+        },
+    },
+    {
+        title: "causes no drift in a refresh",
+        start: START,
+        async play(scene) {
+            failFor(scene, 20);
+            assert.equal(await scene.refresh(), "");
+            assert.deepEqual(
+                [...scene.stack.state.values()].flatMap(({ outs }) => outs["drift"] ?? []),
+                [],
+            );
+        },
+    },
+    ...(["beforeRemove", "beforeStop"] as const).map((hook): SceneCase => ({
+        title: `does not repeat ${hook} if its outcome is unknown`,
+        start: { ...START, all: { hooks: { [hook]: ["true"] } } },
+        async play(scene) {
+            const runs = failOnce(scene, request(/^w1 run-command$/), "lost");
+            assert.match(await scene.tryUp(WITHOUT_W1), /The command may have run, so this run does not repeat it/);
+            assert.deepEqual([runs.length, scene.erased, scene.usable.includes("w1")], [1, [], true]);
+            await scene.up(WITHOUT_W1);
+        },
+    })),
+    {
+        title: "that lasts fails all operations of the run within one minute",
+        start: START,
+        async play(scene) {
+            failFor(scene, 1000);
+            const [errors, seconds] = await timeFailure(scene, { cp: "c1 c2", pools: { pool: "" } });
+            assert.match(errors, /503/);
+            assert.ok(seconds > 55 && seconds < 65, `${seconds} s`);
+            assert.equal(count(scene, isScript("reset")), 0);
+        },
+    },
+    {
+        title: "is not awaited after Ctrl-C",
+        start: START,
+        async play(scene) {
+            failFor(scene, 1000);
+            scene.sim.world.clock.after(10, () => scene.cancel());
+            const [errors, seconds] = await timeFailure(scene, WITHOUT_W1);
+            assert.match(errors, /503/);
+            assert.ok(seconds < 15, `${seconds} s`);
+        },
+    },
+    {
+        title: "is not assumed of a controller that has been dead for minutes",
+        start: START,
+        async play(scene) {
+            scene.sim.getHost("c2").stopService();
+            await scene.wait(120);
+            assert.match(await scene.tryUp(WITH_C4), /c2/);
+            assert.doesNotMatch(scene.log.join("\n"), /^\S+: retrying for up to/m);
+        },
+    },
+]);
