@@ -7,8 +7,9 @@ import type { RetryWindow } from "./retry-window";
 export interface RetryScope {
     readonly log: Log;
     readonly window: () => RetryWindow;
-    /** False after Ctrl-C, and while an error may be the effect of the operation's own change. */
-    readonly mayWait: () => boolean;
+    readonly isCancelled: () => boolean;
+    /** True if an error may be the effect of the operation's own change. Calls then do not wait. */
+    readonly mayCauseOutage: () => boolean;
     /** True if the operation can start over through another controller, which is faster than waiting for a lost one. */
     readonly canStartOver: () => boolean;
     /** The user's commands whose outcome is unknown, each with the error that hid it. */

@@ -6,8 +6,8 @@ export const RETRY_TIMING = { window: 60_000 };
  * delays the run once, however many nodes and calls it affects.
  */
 export class RetryWindow {
-    /** This run has connected to the cluster, so an outage has only just begun. */
-    wasReached = false;
+    /** The controllers through which this run has reached the cluster. An outage of these has only just begun. */
+    readonly reachedHosts = new Set<string>();
     private endsAt: number | undefined;
     private lastErrorAt = -Infinity;
 

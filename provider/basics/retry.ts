@@ -52,7 +52,7 @@ export async function retrying<T>(call: () => Promise<T>, options: RetryOptions)
                 continue;
             }
             const hasOtherRoute = waits !== "always" && error instanceof ConnectionError && scope.canStartOver();
-            if (waits === false || forbidsWaiting || hasOtherRoute) throw error;
+            if (waits === false || forbidsWaiting || scope.mayCauseOutage() || hasOtherRoute) throw error;
             wait ??= new OutageWait(scope);
             if (!(await wait.pause(error, deadline))) throw error;
         }
@@ -75,7 +75,7 @@ export class OutageWait {
     /** Returns true when the next attempt may start, and false if the caller must fail with `error`. */
     async pause(error: MkeError, limit?: Deadline): Promise<boolean> {
         const { scope } = this;
-        if (!scope.mayWait()) return false;
+        if (scope.isCancelled()) return false;
         const windowEnd = scope.window().recordError();
         // Another caller's recovery must not prolong this wait.
         this.endsAt ??= windowEnd;
@@ -89,6 +89,6 @@ export class OutageWait {
             () => true,
             () => false,
         );
-        return hasEngine && scope.mayWait();
+        return hasEngine && !scope.isCancelled();
     }
 }

@@ -60,8 +60,8 @@ export interface HelperRequest extends CandidateRequest {
     readonly readPreviousControllers?: () => Promise<PreviousControllers>;
     /** Controllers that respond, but that have rejected the caller's writes. */
     readonly rejectingHosts?: readonly string[];
-    /** This run has connected to the cluster before. */
-    readonly wasReached?: boolean;
+    /** The controllers that have been helpers in this run. */
+    readonly reachedHosts?: ReadonlySet<string>;
 }
 
 /**
@@ -139,7 +139,7 @@ function searchFailedError(request: HelperRequest, { skipped, targetState, stack
         isClusterKnown: expectedCluster.clusterId !== undefined,
         targetState,
         stack,
-        wasReached: request.wasReached === true,
+        reachedHosts: request.reachedHosts,
     };
     // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
     // describe that host as lost.

@@ -130,7 +130,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         isUnreachable: error instanceof AwayError,
         isK0sUnresponsive,
         hasTimedOut: error instanceof TimeoutError,
-        hasServerError: isServerError(error),
+        hasServerError: error instanceof NoLeader || isServerError(error),
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
         repairAdvice: repairAdviceOf(error),
@@ -139,7 +139,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
 }
 
 function isServerError(error: unknown): boolean {
-    return error instanceof NoLeader || (error instanceof ApiError && isTransient(error));
+    return error instanceof ApiError && isTransient(error);
 }
 
 /** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
@@ -175,18 +175,19 @@ interface SearchContext {
     readonly isClusterKnown: boolean;
     /** Why the target itself cannot be the helper. Set only if the target is a controller and was tried. */
     readonly targetState?: SkippedCandidate | undefined;
-    /** This run has connected to the cluster before. */
-    readonly wasReached?: boolean;
+    /** The controllers that have been helpers in this run. */
+    readonly reachedHosts?: ReadonlySet<string> | undefined;
 }
 
 /**
  * True if the search is worth repeating. A controller that was down when the run began may have been down for days, so
- * that counts only if the run has seen the cluster work.
+ * that counts only if the run has seen it work.
  */
-function mayBeBriefOutage({ wasReached }: SearchContext, candidates: readonly SkippedCandidate[]): boolean {
+function mayBeBriefOutage({ reachedHosts }: SearchContext, candidates: readonly SkippedCandidate[]): boolean {
     const members = candidates.filter(({ hasNoCluster }) => !hasNoCluster);
     const isDown = ({ condition }: SkippedCandidate): boolean => condition !== undefined && condition !== "lost";
-    if (wasReached === true) return members.some((member) => member.hasServerError === true || isDown(member));
+    const reached = members.filter(({ host }) => reachedHosts?.has(host) === true);
+    if (reached.some((member) => member.hasServerError === true || isDown(member))) return true;
     const running = members.filter(({ hasServerError }) => hasServerError === true);
     // An election needs a majority.
     return running.some(({ votersWithoutLeader = [] }) => running.length > votersWithoutLeader.length / 2);

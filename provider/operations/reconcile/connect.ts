@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
+import { withoutWaiting } from "../../basics/retry-scope";
 import { isBriefOutage, LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
 import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
@@ -48,7 +49,8 @@ export async function connectOrRequestRetry<T>(
         // `probesEarly` starts reading the host's state while the search for a helper is still running.
         const open = (): Promise<Session> =>
             openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
-        return await (purpose === "read" ? open() : openAfterWriteOutage(node, open));
+        // The rollback of a change that has caused an outage must not wait for the end of that outage.
+        return await (purpose === "read" ? open() : withoutWaiting(() => openAfterWriteOutage(node, open)));
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof InputError || error.topic === "k0s-settings") throw error;
         // While a cluster grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd

@@ -19,8 +19,9 @@ export function retryScopeOf(node: RetriedNode, action?: Action): RetryScope {
     return {
         log: logOf(inputs),
         window: () => retryWindowOf(node),
+        isCancelled: () => run.isCancelled,
         // An update may break the cluster. Its checks must see that, and its rollback must not wait.
-        mayWait: () => !run.isCancelled && !(action === "update" && node.progress.hostChanged),
+        mayCauseOutage: () => action === "update" && node.progress.hostChanged,
         canStartOver: () => !node.progress.hasStartedChanges || node.progress.isResumable === true,
         interruptedCommands: new Map(),
     };

@@ -175,7 +175,7 @@ export async function openSession(
         target: inputs.host,
         targetAliases: ownAddresses,
         rejectingHosts: node.rejections?.hosts ?? [],
-        wasReached: retryWindowOf(node).wasReached,
+        reachedHosts: retryWindowOf(node).reachedHosts,
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         readUnfinishedRecords,
         readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
@@ -201,7 +201,7 @@ export async function openSession(
         throw node.rejections?.error ?? error;
     });
     node.reachedClusterId = cluster.helperControllerFacts.clusterId;
-    retryWindowOf(node).wasReached = true;
+    retryWindowOf(node).reachedHosts.add(cluster.helperController.address);
     return {
         node,
         run,

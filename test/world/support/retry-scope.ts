@@ -8,7 +8,8 @@ export function testRetryScope(overrides: Partial<RetryScope> = {}): RetryScope 
     return {
         log: silentLog,
         window: () => window,
-        mayWait: () => true,
+        isCancelled: () => false,
+        mayCauseOutage: () => false,
         canStartOver: () => false,
         interruptedCommands: new Map(),
         ...overrides,
