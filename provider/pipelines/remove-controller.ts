@@ -53,7 +53,7 @@ import { drainAndRemove } from "./drain-and-remove";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { rescueVolumes } from "./rescue-volumes";
 import { rescuePolicyOf } from "../stages/workloads/overrides";
-import { handOverManifests } from "../stages/manifests/sync-manifests";
+import { handOverManifests } from "../stages/manifests/hand-over-manifests";
 
 /**
  * The remaining work of a controller's removal.
@@ -83,7 +83,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
             step(runOrSkipBeforeRemove, removal),
             member && step(backUpBefore, "remove"),
             step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove", removedMemberId)),
-            runOn(host, handOverManifests),
+            runOn(host, step(handOverManifests, { isHealthy: member?.health === "healthy" })),
             deletesEtcdMemberFirst(removal) && step(deleteEtcdMemberIfPlanned, removal),
         ],
         shouldDrain: steps.order !== "leave-first" && node !== undefined && steps.drain,

@@ -54,6 +54,7 @@ import { type Check, dryRunChecks } from "./checks";
 import { pipeline, StepResult, step } from "./pipeline";
 import { assumedReconfigurePlan } from "./reconfigure-node";
 import { checkOtherControllers } from "./restart";
+import { warnOfElection } from "../stages/manifests/hand-over-manifests";
 import { checkManifests } from "../stages/manifests/sync-manifests";
 
 export interface UpgradeContext {
@@ -292,6 +293,14 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             // A restart that repairs a broken node skips this check too.
             return causesDisruption(withoutRepairs(sequence), "restart") && checkOtherControllers;
         },
+    },
+    {
+        name: "the next leader's manifests",
+        requiredAccess: "cluster",
+        steps: (operation, context) =>
+            operation.kind === "controller" &&
+            causesDisruption(withComparedSettings(operation, context).sequence, "restart") &&
+            warnOfElection,
     },
     {
         // Never fails. It only logs the plan's warnings, such as those about a reboot.

@@ -24,6 +24,7 @@ import type { NodeIntent } from "../model/program/intent";
 import { parseOwner } from "../model/program/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
 import { explicitDrain } from "../run/current-settings";
+import { isFirstInRun } from "../run/once";
 import { resourceKeyOf, parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type ExplainChange, isStateOnlyChange } from "../state/diff";
@@ -42,6 +43,7 @@ import {
     type ReplacementOrder,
 } from "./effects";
 import { announceDroppedCreates } from "../operations/inventory/dropped-creates";
+import { manifestEditOf } from "./manifest-effects";
 import type { PlannedChange } from "./planned-change";
 import { recallPreviousControllers } from "./previous-controllers";
 import {
@@ -253,6 +255,8 @@ class ChangeReview {
         const versionWarning = ignoredVersionWarning(old, news);
         if (versionWarning !== undefined) logOf(news).warn(versionWarning);
         if (kind === "controller") this.warnOfTooFewVoters(old, news);
+        // The live preview knows which objects are deleted. That of a replacement may lack the new machine.
+        if (!isLivePreviewEnabled([news])) this.warnOfDroppedManifests(old, news);
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(objectOrEmpty(news["k0s"])["version"], old.k0sVersion);
         const restarts = this.run.outputs.announced.get(old.token) !== "none";
@@ -267,6 +271,16 @@ class ChangeReview {
         const revision = this.run.outputs.controllers.revisionOf(old.clusterId);
         const needsHost = old.drift.length > 0 || isBehind(old, revision, news["defaults"]);
         return !needsHost && changed.length > 0 && !changed.includes("adopt") && !changed.includes("upgrade");
+    }
+
+    private warnOfDroppedManifests(old: NodeOutputs, news: RawObject): void {
+        if (this.intentOf(news)?.phase !== "preview") return;
+        const edit = manifestEditOf(old, news);
+        for (const name of edit.dropped.filter((each) => isFirstInRun(this.run, old.clusterId, "dropped", each))) {
+            const { warnOfDeletion } = require("./manifest-deletions") as typeof import("./manifest-deletions");
+            const warning = warnOfDeletion(name, edit);
+            if (warning !== undefined) logOf(news).warn(warning);
+        }
     }
 
     private warnOfTooFewVoters(old: NodeOutputs, news: RawObject): void {
@@ -308,6 +322,7 @@ class ChangeReview {
             logOf(news).warn(
                 `${old.host} is now listed as ${otherResource}, which will be refused. ${KEEP_KEYS_ADVICE}`,
             );
+        this.warnOfDroppedManifests(old, news);
         await this.runLivePreview({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
     }
 

@@ -18,7 +18,13 @@ import { isDeepStrictEqual } from "node:util";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 import { type NodeIntent, parseIntent, parseLifecycle } from "../model/program/intent";
-import { type DeclaredGroup, parseClusterLinks, parseManifest, type Standings } from "../model/program/manifest";
+import {
+    type DeclaredGroup,
+    type FileInputs,
+    parseClusterLinks,
+    parseManifest,
+    type Standings,
+} from "../model/program/manifest";
 import type { NodeOutputs } from "../state/outputs";
 import { needsMaintenance } from "../state/pending-maintenance";
 import { needsUpgrade } from "../state/pending-upgrade";
@@ -97,6 +103,9 @@ export class Program extends DeclaredResources {
         entry.taints = Array.isArray(inputs["taints"]) ? inputs["taints"].map(String) : [];
         const isSettled = PLACEMENT_INPUTS.every((name) => isDeepStrictEqual(olds[name], inputs[name]));
         entry.settledLabels = isSettled ? objectOrEmpty(inputs["labels"]) : undefined;
+        const { files, dataDir } = inputs;
+        const hasFileInputs = kind === "controller" && isObject(files) && !containsUnknown([files, dataDir]);
+        entry.fileInputs = hasFileInputs ? ({ files, dataDir } as FileInputs) : undefined;
         entry.component = parseLifecycle(lifecycle).component;
         if (entry.progress === "declared") entry.progress = "pending";
         if (typeof host === "string" && !containsUnknown(host)) entry.host = host;

@@ -9,7 +9,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import type { StackObject } from "../../model/machine/manifest-files";
+import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
 import type { RawObject } from "../../model/raw-object";
 import type { BalancedService } from "../../model/drains/balanced-service";
 import type { SelectorRequirement } from "../../model/drains/selector";
@@ -165,6 +165,8 @@ export interface KubeSystem {
     rollouts(): Promise<readonly SystemRollout[]>;
     /** The objects of all stacks that k0s could prune. Sends a request for every kind of object. */
     stackObjects(): Promise<readonly StackObject[]>;
+    /** Those of the objects that exist, with or without a stack. One that the API server fails to look up is included. */
+    findObjects(objects: readonly ObjectId[]): Promise<readonly StackObject[]>;
     /** Undefined if the cluster has no Service `kube-dns`. */
     dns(): Promise<ClusterDns | undefined>;
 }

@@ -104,6 +104,15 @@ export class KubeRequester {
         return { items, resourceVersion };
     }
 
+    /** Like `findRaw`, but without the object's content, which may be large and secret. */
+    findMetadata<T>(path: string, parse: Parse<T>): Promise<T | undefined> {
+        const headers = { Accept: "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1" };
+        return this.find(async () => {
+            const { text } = await sendOrThrow(this.transport, { method: "GET", path, headers });
+            return parse(JSON.parse(text));
+        });
+    }
+
     /** Lists objects without their content, which may be large and secret. */
     listMetadata<T>(path: string, parse: Parse<T>, labelSelector: string): Promise<readonly T[]> {
         const headers = { Accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1" };

@@ -22,8 +22,8 @@ import { JsonReader } from "./json-reader";
 import type { Annotations, KubeSystem } from "./index";
 import { findCondition, parsePod, parseToleration } from "./parse";
 import { COMPONENT_LABEL, buildProbePod } from "./probe-pod";
-import type { StackObject } from "../../model/machine/manifest-files";
-import { listStackObjects } from "./stack-objects";
+import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
+import { findObjects, listStackObjects } from "./stack-objects";
 
 const NAMESPACE = "kube-system";
 const SYSTEM_PODS_PATH = "/api/v1/namespaces/kube-system/pods";
@@ -66,6 +66,10 @@ export class SystemClient implements KubeSystem {
 
     stackObjects(): Promise<readonly StackObject[]> {
         return listStackObjects(this.requester);
+    }
+
+    findObjects(objects: readonly ObjectId[]): Promise<readonly StackObject[]> {
+        return findObjects(this.requester, objects);
     }
 
     async createProbePod(name: string, nodeName: string, image: string): Promise<void> {

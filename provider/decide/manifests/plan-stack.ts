@@ -1,126 +1,156 @@
 /**
  * Decides which files of a stack each controller gets. Any controller may become k0s's leader, so none may be left with
- * a stack directory that lacks a live object, unless the program has dropped that object (safety.md 17).
+ * a stack directory that lacks a live object, unless the program has given that object up (safety.md 17).
  */
-import type { ObjectId } from "../../model/machine/manifest-files";
-
-/** SHA-256 checksums, by manifest name. */
-export type Checksums = Readonly<Record<string, string>>;
-
-export interface StackFile {
-    readonly sha256: string;
-    /**
-     * - "declared": it is as the controller's `files` input has or had it.
-     * - "dropped": likewise, but the program no longer has that entry.
-     * - "copy": it is unchanged since pulumi-mke copied it from another controller.
-     */
-    readonly origin: "declared" | "dropped" | "copy" | "administrator";
-    /** The program declares this content for the controller now. */
-    readonly isCurrent?: boolean;
-}
-
-/** One controller's stack directory, without the files that k0s generates. */
-export interface StackCopy {
-    readonly address: string;
-    readonly isLeader: boolean;
-    readonly files: Readonly<Record<string, StackFile>>;
-}
-
-export interface StackFacts {
-    /** The target's copy. Undefined if it lacks the directory. */
-    readonly own: StackCopy | undefined;
-    /** The copies of the other controllers that have the directory. */
-    readonly others: readonly StackCopy[];
-    readonly isJoin: boolean;
-    /** k0s has objects of its own in this stack, so the live objects do not show whether a copy is complete. */
-    readonly isSharedWithK0s: boolean;
-    /** The target's `files` input. */
-    readonly declared: Checksums;
-    /** What the `files` input of the target's resource had before this run. */
-    readonly previouslyDeclared: Checksums;
-    /** Whether another controller's `files` input has, or may have, this manifest. */
-    readonly isDeclaredElsewhere: (name: string) => boolean;
-}
-
-export interface ObjectEvidence {
-    readonly live: readonly ObjectId[];
-    /** The objects in each file, by checksum. Undefined for an invalid file, with which k0s deletes nothing. */
-    readonly bySha256: ReadonlyMap<string, readonly ObjectId[] | undefined>;
-}
+import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
+import { type Fate, fateOf, listDropped, listEntries, originOf } from "./entries";
+import {
+    among,
+    type Checksums,
+    checksumsOf,
+    copiesOf,
+    type EntryOrigin,
+    except,
+    findLacking,
+    isMereCopy,
+    leaderCopyOf,
+    listDifferences,
+    type ObjectEvidence,
+    objectsIn,
+    type StackCopy,
+    type StackFacts,
+    type StackFile,
+    versionsOf,
+    without,
+} from "./stack-facts";
 
 export interface StackPlan {
     /** The target's files afterwards. */
     readonly files: Checksums;
-    /** The manifests whose last `files` entry the program has dropped. */
-    readonly deleted: readonly string[];
+    /** By name, the manifests whose entry the program has dropped. */
+    readonly fates: Readonly<Record<string, Fate>>;
+    /** What to record before any file changes. */
+    readonly origins: Readonly<Record<string, EntryOrigin>>;
+    /** The checksums of the files that the program's edit replaces or deletes. */
+    readonly superseded: readonly string[];
+    /** The manifests of a stack that an administrator has deleted on the leader. No controller gets them. */
+    readonly retired: readonly string[];
     /** The live objects that the best combination of files lacks. The target then gets no file of another controller. */
     readonly lacking: readonly ObjectId[];
+    /** The live objects that leave the stack, but that the program still declares. Each has its new stack. */
+    readonly moved: readonly StackObject[];
 }
 
-/** Without `evidence`, which is expensive to gather, returns undefined unless the leader's copy proves the plan safe. */
-export function planStack(facts: StackFacts, evidence?: ObjectEvidence): StackPlan | undefined {
-    const { own, others, isJoin, declared } = facts;
-    const copies = [...(own === undefined ? [] : [own]), ...others];
-    const deleted = listDeleted(facts, copies);
-    // The copies of an interrupted join may be outdated.
-    const kept = checksumsOf(own, ({ origin }) => !isJoin || origin !== "copy");
-    // The leader may be a predecessor, which has an older version of what its successor declares.
-    const current = Object.fromEntries(
-        others.flatMap((copy) => Object.entries(checksumsOf(copy, ({ isCurrent }) => isJoin && isCurrent === true))),
+/** The evidence for a stack that `isSettled`. */
+export const NO_EVIDENCE: ObjectEvidence = {
+    live: [],
+    existing: [],
+    bySha256: new Map(),
+    declared: { here: [], elsewhere: [] },
+};
+
+/** True if all copies equal the leader's, and the program changes none of their files. No object is at stake then. */
+export function isSettled(facts: StackFacts): boolean {
+    const leader = leaderCopyOf(facts);
+    return (
+        leader !== undefined &&
+        listDifferences(copiesOf(facts)).length === 0 &&
+        listDropped(facts).length === 0 &&
+        Object.entries(facts.declared).every(([name, sha256]) => leader.files[name]?.sha256 === sha256)
     );
-    const mergeWith = (source?: StackCopy): Checksums =>
-        without({ ...checksumsOf(source), ...current, ...kept, ...declared }, deleted);
-    const leader = copies.find(({ isLeader }) => isLeader);
-    const sources = [...new Set([...(leader === undefined ? [] : [leader]), ...(isJoin ? others : copies)])];
-    const candidates = sources.length === 0 ? [mergeWith()] : sources.map(mergeWith);
-    const [preferred = {}] = candidates;
-    // The program's edit of a file replaces the objects of the version that it declared before.
-    const isSuperseded = ([name, { origin, sha256 }]: [string, StackFile]): boolean => {
-        const wasDeclared = origin === "declared" || origin === "dropped" || facts.previouslyDeclared[name] === sha256;
-        return deleted.includes(name) || (wasDeclared && (name in declared || name in current));
-    };
-    const isKept = (entry: [string, StackFile]): boolean =>
-        preferred[entry[0]] === entry[1].sha256 || isSuperseded(entry);
-    const coversLeader = leader !== undefined && Object.entries(leader.files).every(isKept);
-    if (coversLeader || facts.isSharedWithK0s) return { files: preferred, deleted, lacking: [] };
-    if (evidence === undefined) return undefined;
-    const superseded = copies.flatMap(({ files }) => Object.entries(files).filter(isSuperseded));
-    const supersededSums = superseded.map(([, { sha256 }]) => sha256);
-    const [best] = candidates
-        .map((files) => ({
-            files,
-            deleted,
-            lacking: findLacking(evidence, [...Object.values(files), ...supersededSums]),
-        }))
+}
+
+export function planStack(facts: StackFacts, evidence: ObjectEvidence): StackPlan {
+    const fates = Object.fromEntries(listDropped(facts).map((name) => [name, fateOf(facts, evidence, name)]));
+    const deleted = listDeleted({ fates });
+    const retired = listRetired(facts, evidence);
+    const superseded = listSuperseded(facts, deleted);
+    const completeWith = (source: StackCopy | undefined): Checksums =>
+        without({ ...without(checksumsOf(source), retired), ...listFixedFiles(facts) }, deleted);
+    const [best] = listSources(facts)
+        .map(completeWith)
+        .map((files) => ({ files, lacking: findEndangered(facts, evidence, [...Object.values(files), ...superseded]) }))
         .sort((a, b) => a.lacking.length - b.lacking.length);
-    return best?.lacking.length === 0 ? best : { files: mergeWith(), deleted, lacking: best?.lacking ?? [] };
+    const lacking = best?.lacking ?? [];
+    const files = best === undefined || lacking.length > 0 ? completeWith(undefined) : best.files;
+    const origins = listEntries(facts).flatMap((name) => {
+        const origin = originOf(facts, evidence, name);
+        return origin === undefined ? [] : [[name, origin] as const];
+    });
+    const moved = findMoved(facts, evidence, files, superseded);
+    return { files, fates, origins: Object.fromEntries(origins), superseded, retired, lacking, moved };
 }
 
-/** A manifest stays as long as one controller declares it, or has it from an administrator. */
-function listDeleted(facts: StackFacts, copies: readonly StackCopy[]): string[] {
-    const dropped = copies.flatMap((copy) => Object.keys(checksumsOf(copy, ({ origin }) => origin === "dropped")));
-    const isHeld = (name: string): boolean =>
-        copies.some(({ files }) => files[name]?.origin === "declared" || files[name]?.origin === "administrator");
-    return [...new Set([...Object.keys(facts.previouslyDeclared), ...dropped])].filter(
-        (name) => !(name in facts.declared) && !facts.isDeclaredElsewhere(name) && !isHeld(name),
+export function listDeleted({ fates }: Pick<StackPlan, "fates">): string[] {
+    return Object.keys(fates).filter((name) => fates[name] === "deleted");
+}
+
+/** The copies that may complete the target's, the leader's first. `undefined` completes it with nothing. */
+function listSources(facts: StackFacts): (StackCopy | undefined)[] {
+    const leader = leaderCopyOf(facts);
+    const copies = facts.isJoin ? facts.others : copiesOf(facts);
+    const sources = leader === undefined ? copies : [leader, ...copies.filter((copy) => copy !== leader)];
+    return sources.length === 0 ? [undefined] : [...sources];
+}
+
+/** The files that the target gets, whichever copy completes them. */
+function listFixedFiles(facts: StackFacts): Checksums {
+    // The copies of an interrupted join may be outdated.
+    const kept = checksumsOf(facts.own, (file) => !(facts.isJoin && isMereCopy(file)));
+    return { ...listSuccessorsFiles(facts), ...kept, ...facts.declared };
+}
+
+/** In a join, the leader may be a predecessor, which has an older version of what its successor declares. */
+function listSuccessorsFiles({ isJoin, others }: StackFacts): Checksums {
+    const current = others.map((copy) => checksumsOf(copy, ({ isCurrent }) => isJoin && isCurrent === true));
+    return Object.fromEntries(current.flatMap((files) => Object.entries(files)));
+}
+
+/** The program's edit of a file replaces the objects of the version that it declared before. */
+function listSuperseded(facts: StackFacts, deleted: readonly string[]): string[] {
+    const edited = Object.keys({ ...listSuccessorsFiles(facts), ...facts.declared }).flatMap((name) =>
+        versionsOf(facts, name).filter(
+            ({ entry, sha256 }) => entry !== undefined || facts.previouslyDeclared[name] === sha256,
+        ),
     );
+    return [...edited, ...deleted.flatMap((name) => versionsOf(facts, name))].map(({ sha256 }) => sha256);
 }
 
-function findLacking({ live, bySha256 }: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
-    if (checksums.some((sha256) => bySha256.get(sha256) === undefined)) return [];
-    const described = checksums.flatMap((sha256) => bySha256.get(sha256) ?? []);
-    // k0s ignores the namespace in the manifest of a cluster-scoped object.
-    const matches = (a: ObjectId, b: ObjectId): boolean =>
-        a.name === b.name && a.kind === b.kind && a.group === b.group && ["", b.namespace].includes(a.namespace);
-    return live.filter((object) => !described.some((other) => matches(object, other)));
+/** If the leader lacks the stack and none of its objects exists, another leader would create them again. */
+function listRetired(facts: StackFacts, { live, existing }: ObjectEvidence): string[] {
+    // An object with the label of another stack has moved there.
+    const hasObjects = live.length > 0 || existing.some(({ stack }) => stack === "");
+    if (leaderCopyOf(facts) !== undefined || facts.isSharedWithK0s || hasObjects) return [];
+    const names = new Set(copiesOf(facts).flatMap(({ files }) => Object.keys(files)));
+    return [...names].filter((name) => !listEntries(facts).includes(name));
 }
 
-export function checksumsOf(
-    copy: StackCopy | undefined,
-    matches = (_file: StackFile, _name: string): boolean => true,
-): Checksums {
-    const entries = Object.entries(copy?.files ?? {}).filter(([name, file]) => matches(file, name));
-    return Object.fromEntries(entries.map(([name, { sha256 }]) => [name, sha256]));
+/** The live objects that these files lack. Files that include all of the leader's endanger nothing anew. */
+function findEndangered(facts: StackFacts, evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
+    const leader = leaderCopyOf(facts);
+    const coversLeader = leader && Object.values(leader.files).every(({ sha256 }) => checksums.includes(sha256));
+    return coversLeader === true || facts.isSharedWithK0s ? [] : findLacking(evidence, checksums);
+}
+
+/**
+ * k0s changes the label of an object only together with its content. So an object that moves to another stack is deleted
+ * with its old file. So is one that moves to a controller that has yet to get its files.
+ */
+function findMoved(
+    facts: StackFacts,
+    evidence: ObjectEvidence,
+    files: Checksums,
+    superseded: readonly string[],
+): StackObject[] {
+    // A dropped file that stays for now counts too, because its later deletion would have the same effect.
+    const dropped = listDropped(facts).filter((name) => !facts.declaredElsewhere.includes(name));
+    const droppedSums = dropped.flatMap((name) => versionsOf(facts, name).map(({ sha256 }) => sha256));
+    const leaving = except(
+        among(evidence.live, objectsIn(evidence, [...superseded, ...droppedSums])),
+        objectsIn(evidence, Object.values(without(files, dropped))),
+    );
+    const declared = [...evidence.declared.here, ...evidence.declared.elsewhere];
+    return leaving.flatMap((object) => among(declared, [object]).slice(0, 1));
 }
 
 /** A running controller whose copy was already incomplete may still change its other stacks and files. */
@@ -133,31 +163,9 @@ export function mustRefuse({ own, isJoin, declared }: StackFacts, { lacking }: S
  * Another controller's files afterwards. It gets what the target declares, but keeps its own version of a file. The
  * version that the target's edit replaces is not its own, unless the program still declares it there.
  */
-export function planOtherCopy(facts: StackFacts, { deleted }: StackPlan, copy: StackCopy): Checksums {
-    const { declared, previouslyDeclared } = facts;
-    const isOwn = ({ origin, sha256, isCurrent }: StackFile, name: string): boolean =>
-        origin !== "copy" && (origin !== "declared" || isCurrent === true || previouslyDeclared[name] !== sha256);
-    return without({ ...checksumsOf(copy), ...declared, ...checksumsOf(copy, isOwn) }, deleted);
-}
-
-/** True if the stack survives the departure of any one controller unchanged. */
-export function isReplicated({ own, others }: StackFacts): boolean {
-    const copies = own === undefined ? others : [own, ...others];
-    return copies.length > 1 && listDifferences(copies).length === 0;
-}
-
-/** The target's files once a departing controller has handed the stack over. Undefined if it needs none, or none are safe. */
-export function planInheritance({ own, others }: StackFacts, { files, lacking }: StackPlan): Checksums | undefined {
-    const isHeir = own !== undefined || others.length === 1;
-    return isHeir && lacking.length === 0 ? { ...checksumsOf(own), ...files } : undefined;
-}
-
-function without(files: Checksums, names: readonly string[]): Checksums {
-    return Object.fromEntries(Object.entries(files).filter(([name]) => !names.includes(name)));
-}
-
-/** The names of the manifests that not all of the copies have with the same content. */
-export function listDifferences(copies: readonly StackCopy[]): string[] {
-    const names = new Set(copies.flatMap(({ files }) => Object.keys(files)));
-    return [...names].filter((name) => new Set(copies.map(({ files }) => files[name]?.sha256)).size > 1).sort();
+export function planOtherCopy(facts: StackFacts, plan: StackPlan, copy: StackCopy): Checksums {
+    const isReplaced = ({ entry, sha256, isCurrent }: StackFile, name: string): boolean =>
+        entry === "declared" && isCurrent !== true && facts.previouslyDeclared[name] === sha256;
+    const ownFiles = checksumsOf(copy, (file, name) => !isMereCopy(file) && !isReplaced(file, name));
+    return without({ ...checksumsOf(copy), ...facts.declared, ...ownFiles }, listDeleted(plan));
 }

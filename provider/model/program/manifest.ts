@@ -7,7 +7,7 @@
  * `await` get a separate manifest (see sdk/manifest.ts).
  */
 import { asArray, containsUnknown, type RawObject, tryParseJson } from "../raw-object";
-import type { NodeKind } from "../inputs";
+import type { NodeInputs, NodeKind } from "../inputs";
 
 /** An entry of the manifest: either a component (a control plane or a worker pool) or a single standalone node. */
 export interface DeclaredGroup {
@@ -72,6 +72,8 @@ export function ownersOf({ prefix, hosts }: DeclaredGroup): string[] {
     return hosts.map(({ key }) => prefix + key);
 }
 
+export type FileInputs = Pick<NodeInputs, "files" | "dataDir">;
+
 /** A node of the current program, and what the provider has learnt about it during this Pulumi run. */
 export interface DeclaredNode {
     readonly owner: string;
@@ -91,6 +93,8 @@ export interface DeclaredNode {
     readonly startupTaints?: readonly string[];
     /** Its `labels`, once `check` has shown that the program edits nothing that decides which pods its Node can run. */
     readonly settledLabels?: RawObject | undefined;
+    /** A controller's inputs that declare Kubernetes manifests, once `check` has shown them and they are known. */
+    readonly fileInputs?: FileInputs | undefined;
     /** Identifies the node that the resource keeps, perhaps under a new `host`. Known after its `diff` or create. */
     readonly keptNode?: { readonly token: string; readonly memberId: string | undefined };
     /** True if this node replaces the resource's previous node in this run. */

@@ -16,7 +16,7 @@ import { lookUpService, observeCluster } from "../../stages/health/observe-clust
 import { checkExternalApiAddress } from "./api-servers";
 import type { Session } from "./session";
 import { openMemberHost } from "./member-hosts";
-import { isAdministratorsManifest } from "../../stages/manifests/read-manifests";
+import { listProbedManifests } from "../../stages/manifests/read-manifests";
 import { compareStacks } from "../../stages/manifests/stack-warnings";
 import { commandDeadline } from "../../stages/timing";
 
@@ -45,13 +45,16 @@ export async function probeClusterWarnings(
 async function checkManifestCopies(session: Session, facts: Facts): Promise<string[]> {
     const { run } = session;
     const { cluster: clusterFacts } = facts;
-    const hasManifest = ownHostOf(facts)?.manifests?.some(isAdministratorsManifest) === true;
+    const { config } = session.cluster;
+    const host = ownHostOf(facts);
+    const hasManifest = host !== undefined && listProbedManifests(host, config).length > 0;
     if (!hasManifest || !isFirstInRun(run, clusterFacts.helperController.clusterId, "manifests")) return [];
     const hosts = await Promise.all(
         clusterFacts.members.map((member) => openMemberHost(run, { ...session, clusterFacts }, member)),
     );
     return compareStacks(
         hosts.filter((member) => member !== undefined),
+        config,
         commandDeadline(),
     );
 }

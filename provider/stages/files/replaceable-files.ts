@@ -1,7 +1,7 @@
 /** Which existing files the `files` input may overwrite, although pulumi-mke did not write them for it (safety.md 15). */
 import type { FileFacts } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
-import type { Checksums } from "../../decide/manifests/plan-stack";
+import type { Checksums } from "../../decide/manifests/stack-facts";
 import { isImageBundle } from "../../model/machine/image-bundles";
 import { manifestNameOf } from "../../model/machine/manifest-files";
 import { desiredSha256 } from "../../model/options/files";

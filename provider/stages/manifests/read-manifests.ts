@@ -3,14 +3,18 @@ import { buffer } from "node:stream/consumers";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
-import type { Checksums, StackCopy, StackFile } from "../../decide/manifests/plan-stack";
+import type { Checksums, StackCopy, StackFile } from "../../decide/manifests/stack-facts";
+import { k0sUnitOf } from "../../decide/identity/scenario";
 import {
     COPY_RECORD_NAME,
-    isGeneratedByK0s,
+    type ComponentSettings,
+    isAdministratorsManifest,
     manifestNameOf,
+    manifestsAmong,
     manifestsDirectory,
     stackOf,
 } from "../../model/machine/manifest-files";
+import type { HostFacts } from "../../model/host";
 import { isRecordedAs } from "../../model/machine/recorded-files";
 import { desiredSha256 } from "../../model/options/files";
 import { parseJsonObject, stringify } from "../../model/raw-object";
@@ -36,8 +40,24 @@ export async function listStackFiles({ target, inputs }: HostContext, deadline: 
         .filter((name) => /^[^/]+\/(?!\.pulumi-mke-)[^\r]+$/.test(name));
 }
 
-export function isAdministratorsManifest(name: string): boolean {
-    return name.endsWith(".yaml") && !isGeneratedByK0s(name);
+/** `config` is the cluster's k0s.yaml. `joinFlags` apply to a host that has no k0s service yet. */
+export function componentSettingsOf(
+    hostFacts: HostFacts,
+    config: unknown,
+    joinFlags: readonly string[] = [],
+): ComponentSettings {
+    return { flags: k0sUnitOf(hostFacts)?.args ?? joinFlags, config };
+}
+
+/** The manifests that the probe has found, without those that k0s generates on that host. */
+export function listProbedManifests(hostFacts: HostFacts, config: unknown): string[] {
+    const settings = componentSettingsOf(hostFacts, config);
+    return (hostFacts.manifests ?? []).filter((name) => isAdministratorsManifest(name, settings));
+}
+
+/** The manifests that the host's `files` input has had, by name. */
+export function listPreviouslyDeclared(host: MemberHost): string[] {
+    return Object.keys(manifestsAmong({ ...host.previousFiles, ...currentMarker(host).files }, host.inputs.dataDir));
 }
 
 export async function readCopyRecord({ target, inputs }: HostContext, deadline: Deadline): Promise<Checksums> {
@@ -62,21 +82,25 @@ export async function readManifests(
     for (const { path, sha256 } of found) {
         const name = manifestNameOf(path, host.inputs.dataDir);
         if (name !== undefined && sha256 !== undefined)
-            files[name] = {
-                sha256,
-                origin: originOf(host, path, sha256, record[name] === sha256),
-                isCurrent: desiredSha256(host.programFiles?.[path]) === sha256,
-            };
+            files[name] = toStackFile(host, path, sha256, record[name] === sha256);
     }
     const stacks = found.filter(({ kind }) => kind === "directory").map(({ path }) => path.slice(directory.length + 1));
     return { host, directory, record, files, stacks };
 }
 
-function originOf(host: MemberHost, path: string, sha256: string, isCopy: boolean): StackFile["origin"] {
-    const isWritten = isRecordedAs(currentMarker(host).files, path, sha256);
-    if (isWritten || desiredSha256(host.previousFiles?.[path]) === sha256)
-        return host.programFiles === undefined || path in host.programFiles ? "declared" : "dropped";
-    return isCopy ? "copy" : "administrator";
+function toStackFile(host: MemberHost, path: string, sha256: string, isCopy: boolean): StackFile {
+    const { programFiles, previousFiles } = host;
+    const { files: written = {} } = currentMarker(host);
+    const hasEntry = isRecordedAs(written, path, sha256) || desiredSha256(previousFiles?.[path]) === sha256;
+    const isDeclared = programFiles === undefined || path in programFiles;
+    const unwrittenSource = isCopy ? "copied" : "found";
+    return {
+        sha256,
+        // An interrupted edit has recorded the next checksum already.
+        source: hasEntry && path in written ? "written" : unwrittenSource,
+        ...(hasEntry && { entry: isDeclared ? "declared" : "dropped" }),
+        isCurrent: desiredSha256(programFiles?.[path]) === sha256,
+    };
 }
 
 /** Undefined if the host lacks the stack's directory. `leaderId` is the invocation ID of k0s's leader. */

@@ -1,37 +1,28 @@
-/** Keeps every controller's copy of a stack complete while controllers join, leave and change their `files` (safety.md 17). */
+/** Keeps every controller's copy of a stack complete while controllers join and change their `files` (safety.md 17). */
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
-import { checkOrWarn } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { formatCount, shortList } from "../../basics/text";
-import {
-    isReplicated,
-    listDifferences,
-    mustRefuse,
-    planInheritance,
-    planOtherCopy,
-} from "../../decide/manifests/plan-stack";
-import {
-    COPY_RECORD_NAME,
-    manifestNameOf,
-    manifestsAmong,
-    type ObjectId,
-    stackOf,
-} from "../../model/machine/manifest-files";
+import { formatCount } from "../../basics/text";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { createClusterFilter } from "../../decide/join/joined-nodes";
+import { describeDroppedEntries, describeIncompleteCopies, findRefusal } from "../../decide/manifests/messages";
+import { planOtherCopy } from "../../decide/manifests/plan-stack";
+import { checksumsOf, isMereCopy } from "../../decide/manifests/stack-facts";
+import { COPY_RECORD_NAME, manifestNameOf, manifestsAmong, stackOf } from "../../model/machine/manifest-files";
+import type { DeclaredNode } from "../../model/program/manifest";
 import { parentDirectories } from "../files/copy-files";
 import { checkFiles } from "../files/managed-files";
-import type { HostOperation, MemberHost } from "../operation";
+import type { HostOperation } from "../operation";
 import { recordedFiles, recordManagedFiles } from "../record-operation";
 import { hostRefusal } from "../refusal";
 import { loggedStage, nothingToDo, onlyIf, stage } from "../stage";
+import { forgetDroppedEntries, recordOrigins } from "./entry-origins";
 import { installManifests, listWrites, type ManifestChange } from "./install-manifests";
-import { isAdministratorsManifest, listStackFiles } from "./read-manifests";
-import { listPreviouslyDeclared, openOthers, type Survey, type SurveyRequest, surveyStacks } from "./survey-stacks";
-import { differenceWarning } from "./stack-warnings";
+import { listPreviouslyDeclared } from "./read-manifests";
+import { openOthers, type Survey, type SurveyRequest, surveyStacks } from "./survey-stacks";
 
 const CHECK_STAGE = "checking manifests";
 const UNREACHABLE_WARNING =
-    "another controller is unreachable, so its manifests are not updated, and a manifest that `files` has dropped stays in effect. " +
-    "Once it is reachable, run `pulumi refresh` to compare the controllers, and declare and drop such a manifest again";
+    "another controller is unreachable, so its manifests are not updated. Once it is reachable, run `pulumi refresh` to compare the controllers";
 
 interface Occasion {
     /** k0s has yet to start on the host, which then gets every stack. */
@@ -57,11 +48,13 @@ export const checkManifests = onlyIf(
             // A host that still has a cluster's CA joins only after such a reset.
             const isResetFirst =
                 occasion.isJoin && (await target.exists(`${operation.inputs.dataDir}/pki/ca.crt`, deadline));
-            await planOrRefuse(
+            const survey = await planOrRefuse(
                 { ...operation, target },
                 { ...occasion, isResetFirst, stacks: listOwnStacks(operation) },
                 deadline,
             );
+            if (operation.isDryRun === true)
+                survey?.stacks.flatMap(describeDroppedEntries).forEach((warning) => operation.log.warn(warning));
         },
     ),
 );
@@ -84,20 +77,24 @@ export const syncManifests = onlyIf(
             const files = Object.fromEntries(Object.entries(inputs.files).filter(([path]) => isManifest(path)));
             // `hooks.beforeAdd` may have written files since the checks.
             await checkFiles({ ...operation, inputs: { ...inputs, files } });
-            listWarnings(survey).forEach((warning) => log.warn(warning));
+            for (const stack of survey.stacks)
+                [...describeIncompleteCopies(stack), ...describeDroppedEntries(stack)].forEach((text) =>
+                    log.warn(text),
+                );
             if (survey.isIncomplete && !isJoin) log.warn(UNREACHABLE_WARNING);
             const [own, others] = listChanges(survey);
             // Read first, because one controller's change may delete the file that another one needs.
             for (const change of [own, ...others])
-                for (const name of listWrites(change)) await survey.contentOf(change.files[name] ?? "");
+                for (const name of listWrites(change)) await survey.contents.read(change.files[name] ?? "");
             await operation.heldLock.assertHeld();
+            await recordOrigins(operation, survey);
             await recordWrites(operation, own, isJoin, deadline);
             // The leader creates an object as soon as it has the file, so it comes last.
             const leader = survey.stacks.flatMap(({ facts }) => facts.others).find(({ isLeader }) => isLeader)?.address;
             const rankOf = (change: ManifestChange): number => Number(change.manifests.host.target.address === leader);
             const summaries: string[] = [];
             for (const change of [...others, own].sort((a, b) => rankOf(a) - rankOf(b))) {
-                const count = await installManifests(change, survey, deadline);
+                const count = await installManifests(change, survey.contents, deadline);
                 if (count > 0)
                     summaries.push(`${formatCount(count, "file")} changed on ${change.manifests.host.target.address}`);
             }
@@ -108,53 +105,11 @@ export const syncManifests = onlyIf(
             const entries = Object.entries(recordedFiles(operation)).filter(([path]) => !deletedPaths.includes(path));
             if (deletedPaths.length > 0)
                 await recordManagedFiles(operation, Object.fromEntries(entries), { deletedPaths }, deadline);
+            await forgetDroppedEntries(operation, survey);
             return summaries.length === 0 ? nothingToDo("up to date") : summaries.join(", ");
         },
     ),
 );
-
-/**
- * Completes the other controllers' copies of a departing controller's stacks, and copies a stack that only it has. An
- * administrator may have edited it after its successor joined. A failure does not stop the removal.
- */
-export const handOverManifests = stage(
-    "handing over manifests",
-    ({ timeouts }) => timeouts.files,
-    async (operation: HostOperation, deadline: Deadline) => {
-        await checkOrWarn(
-            operation.log,
-            "that the other controllers have its manifests",
-            handOver(operation, deadline),
-        );
-    },
-);
-
-async function handOver(operation: HostOperation, deadline: Deadline): Promise<void> {
-    const stacks = (await listStackFiles(operation, deadline)).filter(isAdministratorsManifest).map(stackOf);
-    const heirs = stacks.length === 0 ? [] : (await openOthers(operation)).others;
-    for (const heir of heirs) {
-        // The heir is planned as a joining controller without `files`, which replaces its outdated copies.
-        const target: MemberHost = { ...heir, inputs: { ...heir.inputs, files: {} } };
-        const others = [operation, ...heirs.filter((other) => other !== heir)];
-        const survey = await surveyStacks(
-            operation,
-            { target, others, isIncomplete: false, isJoin: true, stacks },
-            deadline,
-        );
-        if (survey === undefined || survey.stacks.every(({ facts }) => isReplicated(facts))) return;
-        const inherited = survey.stacks.flatMap(({ name, facts, plan }) => {
-            const files = planInheritance(facts, plan);
-            return files === undefined ? [] : { name, files };
-        });
-        const change = {
-            manifests: survey.own,
-            stacks: inherited.map(({ name }) => name),
-            files: Object.fromEntries(inherited.flatMap(({ files }) => Object.entries(files))),
-        };
-        if ((await installManifests(change, survey, deadline)) > 0)
-            operation.log.line(`copied the manifests in ${change.stacks.join(", ")} to ${heir.target.address}`);
-    }
-}
 
 async function planOrRefuse(
     operation: HostOperation,
@@ -162,47 +117,47 @@ async function planOrRefuse(
     deadline: Deadline,
 ): Promise<Survey | undefined> {
     const target = { ...operation, programFiles: operation.inputs.files };
-    const request = { target, ...scope, ...(await openOthers(operation)) };
+    const { others, isIncomplete } = await openOthers(operation);
+    const controllers = listOtherDeclaredControllers(operation);
+    const otherInputs = controllers.flatMap(({ fileInputs }) => fileInputs ?? []);
+    // The marker of a controller shows its entries, unless it has yet to join.
+    const owners = others.map(({ hostFacts }) => ownershipMarkerOf(hostFacts)?.owner);
+    const hasUnseenJoiner = controllers.some(
+        ({ owner, fileInputs }) => fileInputs === undefined && !owners.includes(owner),
+    );
+    // An unreachable controller must not keep its successor from dropping a manifest. A preview assumes the worst.
+    const knowsAllEntries = scope.isJoin || !(isIncomplete || (hasUnseenJoiner && operation.isDryRun !== true));
+    const request = { target, others, isIncomplete, otherInputs, knowsAllEntries, ...scope };
     const survey = await surveyStacks(operation, request, deadline);
-    const refused = survey?.stacks.find(({ facts, plan }) => mustRefuse(facts, plan));
-    if (refused === undefined) return survey;
-    throw hostRefusal(operation, {
-        stage: CHECK_STAGE,
-        what: `k0s would delete ${describeObjects(refused.plan.lacking)}, which this controller's manifests in the stack ${refused.name} would lack`,
-        advice:
-            "Add those objects to a manifest of that stack in `files`. To keep an object without a manifest, " +
-            "run `kubectl label <kind> <name> k0s.k0sproject.io/stack-`.",
-        topic: "configuration-files",
-    });
+    const [refusal] = survey?.stacks.flatMap((stack) => findRefusal(stack) ?? []) ?? [];
+    if (refusal !== undefined) throw hostRefusal(operation, { stage: CHECK_STAGE, ...refusal });
+    return survey;
 }
 
-function describeObjects(objects: readonly ObjectId[]): string {
-    return shortList(objects.map(({ kind, namespace, name }) => `${kind} ${namespace}${namespace && "/"}${name}`));
-}
-
-function listWarnings({ stacks }: Survey): string[] {
-    return stacks.flatMap(({ name, facts: { own, others, isJoin, declared }, plan: { lacking, deleted } }) => {
-        const outcome = own === undefined ? "so it is not copied" : "which k0s may delete";
-        if (lacking.length > 0)
-            return `no controller's copy of the stack ${name} has ${describeObjects(lacking)}, ${outcome}`;
-        // The program's own edits reach the controllers one by one.
-        const differences = listDifferences(others).filter((file) => !(file in declared) && !deleted.includes(file));
-        return isJoin ? differenceWarning(others, differences) : [];
+/** Includes those that have yet to join. */
+function listOtherDeclaredControllers({ inputs, cluster, clusterFacts, departures }: HostOperation): DeclaredNode[] {
+    const declared = departures().declaredNodes;
+    const isInCluster = createClusterFilter({
+        cluster: clusterFacts,
+        clusterId: cluster.helperControllerFacts.clusterId,
+        controllers: inputs.cluster.controllers.map(({ host }) => host),
+        declared,
     });
+    return declared.filter((node) => node.kind === "controller" && node.owner !== inputs.owner && isInCluster(node));
 }
 
 function listChanges({ own, others, stacks }: Survey): [ManifestChange, ManifestChange[]] {
     const ownChange = {
         manifests: own,
-        stacks: stacks.map(({ name }) => name),
+        stacks: stacks.map(({ facts }) => facts.name),
         files: Object.fromEntries(stacks.flatMap(({ plan }) => Object.entries(plan.files))),
         declared: stacks.flatMap(({ facts }) => Object.keys(facts.declared)),
     };
     const otherChanges = others.map((manifests) => {
-        const held = stacks.flatMap(({ name, facts, plan }) =>
+        const held = stacks.flatMap(({ facts, plan }) =>
             facts.others
                 .filter(({ address }) => address === manifests.host.target.address)
-                .map((copy) => ({ name, files: planOtherCopy(facts, plan, copy) })),
+                .map((copy) => ({ name: facts.name, files: planOtherCopy(facts, plan, copy) })),
         );
         const files = Object.fromEntries(held.flatMap((stack) => Object.entries(stack.files)));
         return { manifests, stacks: held.map(({ name }) => name), files };
@@ -217,10 +172,11 @@ async function recordWrites(
     isJoin: boolean,
     deadline: Deadline,
 ): Promise<void> {
-    const { directory, files } = change.manifests;
+    const { directory } = change.manifests;
     const pathOf = (name: string): string => `${directory}/${name}`;
     const writes = listWrites(change);
-    const claimed = (change.declared ?? []).filter((name) => writes.includes(name) || files[name]?.origin === "copy");
+    const mereCopies = checksumsOf(change.manifests, isMereCopy);
+    const claimed = (change.declared ?? []).filter((name) => writes.includes(name) || name in mereCopies);
     const copies = isJoin ? writes.filter((name) => !claimed.includes(name)) : [];
     const paths = [...claimed, ...copies, ...(isJoin && writes.length > 0 ? [COPY_RECORD_NAME] : [])].map(pathOf);
     if (paths.length === 0) return;

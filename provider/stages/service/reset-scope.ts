@@ -23,7 +23,7 @@ import type { FileReference } from "../../model/host";
 import { findFileReferences } from "../files/referenced-files";
 import type { HostContext } from "../operation";
 import { currentMarker, getCreatedItems } from "../record-operation";
-import { isGeneratedByK0s, manifestsDirectory } from "../../model/machine/manifest-files";
+import { type ComponentSettings, isGeneratedByK0s, manifestsDirectory } from "../../model/machine/manifest-files";
 import { listStackFiles } from "../manifests/read-manifests";
 
 const STAGE = "checking the directories";
@@ -40,14 +40,16 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
     // has written is newer than the record in `hostFacts`.
     const record = progress.marker.operation ?? ownershipMarkerOf(hostFacts)?.operation;
-    const configPath = configPathOf(args);
+    const config = kind === "worker" ? undefined : await readConfig(machine, configPathOf(args), deadline);
     return {
         dataDir,
         ...omitUndefined({ kubeletRootDir, criSocket: lastFlagValue(args, "--cri-socket") }),
-        ...(kind === "controller" && { manifests: await listUndeclaredManifests(machine, deadline) }),
+        ...(kind === "controller" && {
+            manifests: await listUndeclaredManifests(machine, { flags: args, config }, deadline),
+        }),
         ...classifyFiles({
             args,
-            references: kind === "worker" ? [] : await readConfigReferences(machine, configPath, deadline),
+            references: kind === "worker" ? [] : await readConfigReferences(machine, config, deadline),
             created: [...files, ...directories],
             // The last controller's encryption key is preserved, because no other controller has a copy. `endsCluster`
             // identifies that controller when its interrupted removal is retried.
@@ -57,37 +59,47 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
 }
 
 /** The files in k0s's stacks that neither k0s nor the `files` input can create again. */
-async function listUndeclaredManifests(machine: HostContext, deadline: Deadline): Promise<string[]> {
-    const names = (await listStackFiles(machine, deadline)).filter((name) => !isGeneratedByK0s(name));
+async function listUndeclaredManifests(
+    machine: HostContext,
+    settings: ComponentSettings,
+    deadline: Deadline,
+): Promise<string[]> {
+    const names = (await listStackFiles(machine, deadline)).filter((name) => !isGeneratedByK0s(name, settings));
     const { files } = currentMarker(machine);
     return names
         .map((name) => `${manifestsDirectory(machine.inputs.dataDir)}/${name}`)
         .filter((path) => !isRecordedAs(files, path, machine.hostFacts.files?.[path]?.sum));
 }
 
-/**
- * The files that k0s.yaml refers to. Undefined if k0s.yaml is missing or damaged, which must not prevent the removal of
- * a broken controller.
- */
+/** Undefined if k0s.yaml is missing or damaged, which must not prevent the removal of a broken controller. */
+function readConfig({ target }: HostContext, path: string, deadline: Deadline): Promise<unknown> {
+    return unlessDamaged(async () => {
+        const content = await target.readFile(path, deadline);
+        return content && parseK0sYaml(content.toString("utf8"));
+    });
+}
+
+/** The files that k0s.yaml refers to. Undefined if that is not known. */
 async function readConfigReferences(
     { target, inputs, hostFacts }: HostContext,
-    path: string,
+    config: unknown,
     deadline: Deadline,
 ): Promise<FileReference[] | undefined> {
-    let directReferences: FileReference[] | undefined;
+    const direct = config === undefined ? undefined : await unlessDamaged(async () => controllerReferencesIn(config));
+    // A referenced file can refer to further files, as a kubeconfig refers to a certificate. Look for those only if
+    // the directories hold "foreign" files, which neither k0s nor pulumi-mke created.
+    if (direct === undefined || describeForeignContent(hostFacts).length === 0) return direct;
+    const nested = await unlessDamaged(() => findFileReferences(target, config, inputs.dataDir, deadline));
+    return [...direct, ...(nested ?? [])];
+}
+
+/** Tolerates invalid YAML and failed commands, but not errors such as a lost connection or a timeout. */
+async function unlessDamaged<T>(read: () => Promise<T>): Promise<T | undefined> {
     try {
-        const content = await target.readFile(path, deadline);
-        if (content === undefined) return undefined;
-        const config = parseK0sYaml(content.toString("utf8"));
-        directReferences = controllerReferencesIn(config);
-        // A referenced file can refer to further files, as a kubeconfig refers to a certificate. Look for those only if
-        // the directories hold "foreign" files, which neither k0s nor pulumi-mke created.
-        if (describeForeignContent(hostFacts).length === 0) return directReferences;
-        return [...directReferences, ...(await findFileReferences(target, config, inputs.dataDir, deadline))];
+        return await read();
     } catch (error) {
-        // Tolerate invalid YAML and failed commands, but not errors such as a lost connection or a timeout.
         if (error instanceof MkeError && !(error instanceof CommandError)) throw error;
-        return directReferences;
+        return undefined;
     }
 }
 

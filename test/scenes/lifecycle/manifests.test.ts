@@ -1,42 +1,14 @@
 import assert from "node:assert/strict";
-import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import { describeScenes } from "../../world/engine/describe-scenes";
 import { atNth, isHostChange, isScript } from "../../world/engine/events";
-import type { Scene, SceneStart } from "../../world/engine/scene";
+import type { Scene } from "../../world/engine/scene";
 import { declaring, manifestPath, MANIFESTS, namespaces, writeManifest } from "../../world/engine/stack-files";
-import { STACK_LABEL, Stacks } from "../../world/sim/k0s/stacks";
+import { ALL, filesOn, preservedOn, REPLACED, START, withStacks } from "../../world/engine/stack-scenes";
+import { STACK_LABEL } from "../../world/sim/k0s/stacks";
 import { RESOURCES } from "../../world/sim/model/store";
-import { filesBelow } from "../../world/sim/scripts/files";
 
-const START: SceneStart = { plain: true, cp: "c1 c2 c3", pools: {}, balancer: "spread" };
-const ALL = "c1 c2 c3";
-const REPLACED = "c1=c4 c2=c5 c3=c6";
 const SHOP = manifestPath("platform/shop");
 const SECRET = "apiVersion: v1\nkind: Secret\nmetadata: { name: key, namespace: shop }\nstringData: { key: hunter2 }\n";
-
-/** A scene in which k0s applies manifests. At its end, no controller may be able to prune an object. */
-function withStacks(title: string, play: (scene: Scene, stacks: Stacks) => Promise<void>, start = START): SceneCase {
-    return {
-        title,
-        start,
-        async play(scene) {
-            const stacks = new Stacks(scene.sim.world);
-            await play(scene, stacks);
-            await scene.wait(5);
-            assert.deepEqual(stacks.endangered, []);
-        },
-    };
-}
-
-function filesOn({ sim }: Scene, host: string, stack = "platform"): string[] {
-    return sim.getHost(host).files.list(`${MANIFESTS}/${stack}`);
-}
-
-/** The original paths of the files in `preserved`. */
-function preservedOn({ sim }: Scene, host: string): string[] {
-    return filesBelow(sim.getHost(host).files, "/var/lib/pulumi-mke/preserved").map((path) =>
-        path.replace(/.*?preserved\/\d+/, ""),
-    );
-}
 
 function leave({ sim }: Scene, name: string): void {
     sim.cluster.store.create(RESOURCES.namespaces, { metadata: { name, labels: { [STACK_LABEL]: "platform" } } });
@@ -66,6 +38,7 @@ describeScenes("manifests", __filename, [
         },
     ),
     withStacks("controllers with new names get a stack that only one departing controller has", async (scene) => {
+        leave(scene, "shop");
         writeManifest(scene.sim, "c3", "platform/shop");
         await scene.up({ cp: "c4 c5 c6" });
         assert.deepEqual(
@@ -75,6 +48,7 @@ describeScenes("manifests", __filename, [
         assert.doesNotMatch(scene.warnings, /manifest|stack/);
     }),
     withStacks("a controller that leaves hands over the stack that only it has", async (scene) => {
+        leave(scene, "shop");
         writeManifest(scene.sim, "c3", "platform/shop");
         await scene.up({ cp: "c1 c2" });
         assert.deepEqual(
@@ -276,6 +250,7 @@ describeScenes("manifests", __filename, [
                 Array(3).fill("shop.yaml"),
             );
             assert.deepEqual([stacks.pruned, preservedOn(scene, "c1").includes(SHOP)], [["Namespace/tools"], false]);
+            assert.match(scene.warnings, /k0s DELETES the objects of platform\/tools.yaml/);
             assert.doesNotMatch(scene.warnings, /manifest|stack/);
         },
     ),

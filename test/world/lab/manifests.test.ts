@@ -6,7 +6,7 @@ import { isGeneratedByK0s } from "../../../provider/model/machine/manifest-files
 import { eventually } from "./checks";
 import { jsonPath, kubectl } from "./inspect";
 import { describeOnOwnLab } from "./lab";
-import { c1, c2, type Machine, runOn } from "./machines";
+import { bootMachine, c1, c2, c3, c4, type Machine, runOn } from "./machines";
 
 const ROOT = "/var/lib/k0s/manifests";
 const LABEL = "k0s.k0sproject.io/stack";
@@ -64,7 +64,7 @@ describeOnOwnLab("manifests on a real cluster", { controllers: [c1, c2] }, (lab)
         const names = await filesOn(c1);
         console.log(`lab: generated manifests: ${names.join(" ")}`);
         assert.deepEqual(
-            names.filter((name) => !isGeneratedByK0s(name)),
+            names.filter((name) => !isGeneratedByK0s(name, { flags: [], config: {} })),
             [],
         );
     });
@@ -146,5 +146,87 @@ describeOnOwnLab("manifests on a real cluster", { controllers: [c1, c2] }, (lab)
         assert.deepEqual(await filesOn(c1, "orphans"), ["old.yaml"]);
         const preserved = await runOn(c2, `cd /var/lib/pulumi-mke/preserved/*${ROOT} && ls */*`);
         assert.deepEqual(preserved.trim().split(/\s+/), ["late/a.yaml", "names/a.yaml", "platform/shop.yaml"]);
+    });
+});
+
+const CRD = {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: "orders.example.test" },
+    spec: {
+        group: "example.test",
+        scope: "Cluster",
+        names: { kind: "Order", plural: "orders" },
+        versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
+    },
+};
+
+describeOnOwnLab("an administrator's objects on a real cluster", { controllers: [c1, c2] }, (lab) => {
+    const existing = { "platform/shop.yaml": manifestOf("shop", "Namespace"), "orders/crd.yaml": JSON.stringify(CRD) };
+    const created = { "platform/trial.yaml": manifestOf("trial", "Namespace") };
+    let controllers: [Machine, Machine] = [c1, c2];
+    let uids = "";
+
+    const program = (manifests: Record<string, string> = {}) => {
+        const files = Object.entries(manifests).map(
+            ([name, text]) => [`${ROOT}/${name}`, { content: `${text}\n` }] as const,
+        );
+        return { controllers, controllerInputs: { files: Object.fromEntries(files) } };
+    };
+    const readUids = (): Promise<string> =>
+        jsonPath(controllers[0], "-n shop secret/key order/first", "{.items[*].metadata.uid}");
+
+    async function assertSurvived(): Promise<void> {
+        await sleep(APPLY_MS);
+        assert.equal(await readUids(), uids);
+        assert.equal(await jsonPath(controllers[0], "namespace shop", "{.status.phase}"), "Active");
+    }
+
+    async function revert(): Promise<string> {
+        const output = await lab().outputDuring(() => lab().up(program()));
+        for (const name of Object.keys(existing)) assert.ok(output.includes(`${name} is released from`), name);
+        await assertSurvived();
+        return output;
+    }
+
+    it("survive the revert of the commit that declares their manifests", async () => {
+        for (const [name, text] of Object.entries(existing)) await write(c1, name, text);
+        await eventually(60, () => kubectl(c1, "create secret generic key -n shop"));
+        const order = { apiVersion: "example.test/v1", kind: "Order", metadata: { name: "first" } };
+        await eventually(60, () => kubectl(c1, `create -f - <<'EOF'\n${JSON.stringify(order)}\nEOF`));
+        uids = await readUids();
+        await lab().up(program());
+        await lab().up(program(existing));
+        await revert();
+    });
+
+    it("survive that revert after all controllers are replaced, unlike those that the commit created", async () => {
+        await lab().up(program({ ...existing, ...created }));
+        for (const machine of [c3, c4]) await bootMachine(machine);
+        lab().controllers.push(c3, c4);
+        controllers = [c3, c4];
+        await lab().up(program({ ...existing, ...created }));
+        lab().controllers.splice(0, 2);
+        await assertSurvived();
+        assert.match(await revert(), /k0s DELETES the objects of platform\/trial.yaml[^]*Namespace trial/);
+        await eventually(120, async () =>
+            assert.equal(await kubectl(c3, "get namespace trial --ignore-not-found"), ""),
+        );
+    });
+
+    it("survive a move to another stack that follows the refusal's advice", async () => {
+        await lab().up(program(existing));
+        const moved = program({
+            "apps/shop.yaml": existing["platform/shop.yaml"],
+            "apps/crd.yaml": JSON.stringify(CRD),
+        });
+        const error = await lab().failingUp(moved);
+        const commands = new Set(error.match(/(?<=kubectl )label \S+ \S+ k0s.k0sproject.io\/stack-/g));
+        assert.equal(commands.size, 2, error);
+        for (const command of commands) await kubectl(c3, command);
+        await lab().up(moved);
+        await assertSurvived();
+        assert.deepEqual(await filesOn(c3, "apps"), ["crd.yaml", "shop.yaml"]);
+        assert.ok(!(await filesOn(c3)).includes("platform/shop.yaml"));
     });
 });

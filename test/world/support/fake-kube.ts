@@ -113,6 +113,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             daemonSets: async () => [],
             rollouts: async () => [],
             stackObjects: async () => [],
+            findObjects: async () => [],
             dns: async () => undefined,
             createProbePod: noop,
             annotatePod: noop,
