@@ -19,7 +19,7 @@ export interface Focus {
     /** A trigger kills or suspends the command instead of injecting a fault, and the trial ends with a recovery. */
     readonly interrupts?: true;
     /** Runs this mode instead of `--mode faults`. */
-    readonly mode?: "manifests" | "undeclared";
+    readonly mode?: "manifests" | "histories" | "undeclared";
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
     readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
@@ -446,10 +446,30 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub(
                 "decide/manifests/plan-stack",
                 "planStack",
-                "return { files: facts.declared, deleted: [], lacking: [] };",
+                "return { files: facts.declared, fates: {}, origins: {}, superseded: [], retired: [], lacking: [], moved: [] };",
             ),
         ],
         focus: { mode: "manifests" },
+    },
+    {
+        title: "a dropped entry deletes a manifest that it did not create",
+        patches: [stub("decide/manifests/entries", "originOf", 'return "created";')],
+        focus: { mode: "histories" },
+    },
+    {
+        title: "a manifest moves to another stack with its label",
+        patches: [stub("decide/manifests/plan-stack", "findMoved", "return [];")],
+        focus: { mode: "histories" },
+    },
+    {
+        title: "a departing leader leaves outdated manifests to the next one",
+        patches: [stub("decide/manifests/plan-handover", "withLeadersVersions", "return files;")],
+        focus: { mode: "histories" },
+    },
+    {
+        title: "a retired stack of manifests is handed on",
+        patches: [stub("decide/manifests/plan-stack", "listRetired", "return [];")],
+        focus: { mode: "histories" },
     },
     {
         title: "a replacement does not compare the old node's settings with its successor's",

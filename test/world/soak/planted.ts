@@ -2,6 +2,7 @@
 import { type Mode, runConcurrently } from "./driver";
 import { daysMode } from "./modes/days";
 import { faultsMode } from "./modes/faults";
+import { historiesMode } from "./modes/manifest-histories";
 import { manifestsMode } from "./modes/manifests";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
@@ -19,7 +20,8 @@ interface PlantedOptions {
 }
 
 function modeFor({ protection, edits, days, mode }: Focus): Mode {
-    if (mode !== undefined) return { manifests: manifestsMode, undeclared: undeclaredMode }[mode];
+    if (mode !== undefined)
+        return { manifests: manifestsMode, histories: historiesMode, undeclared: undeclaredMode }[mode];
     if (days !== undefined) return (options) => daysMode({ ...options, only: days });
     if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
     return edits === undefined ? faultsMode : plantedMistakesMode;

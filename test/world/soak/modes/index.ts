@@ -4,6 +4,7 @@ import { bootstrapMode } from "./bootstrap";
 import { daysMode } from "./days";
 import { editsMode } from "./edits";
 import { faultsMode } from "./faults";
+import { historiesMode } from "./manifest-histories";
 import { manifestsMode } from "./manifests";
 import { incidentsMode, mistakesMode } from "./mistakes";
 import { operatorMode } from "./operator";
@@ -35,6 +36,7 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["rollouts", rolloutsMode],
     ["settings", settingsMode],
     ["manifests", manifestsMode],
+    ["histories", historiesMode],
     ["upgrades", upgradesMode],
     ["slips", mistakesMode],
     ["incidents", incidentsMode],
