@@ -4,6 +4,7 @@
  */
 import type { Findings } from "../decide/preview/findings";
 import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/removal/finish-removal";
+import { k0sUnitOf } from "../decide/identity/scenario";
 import type { RemovePlan } from "../decide/plans/plan";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import type { OperationRecord } from "../model/host";
@@ -22,9 +23,11 @@ import {
     checkLossesBeforeDrain,
     checkLossesBeforeErasure,
     checkLossesOfRebuild,
+    checkVolumesBeforeErasure,
 } from "../stages/workloads/check-losses";
 import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
-import { erasurePolicyOf } from "../stages/workloads/overrides";
+import { erasurePolicyOf, rescuePolicyOf } from "../stages/workloads/overrides";
+import { warnOfUndrainedPods } from "../stages/workloads/undrained-pods";
 import { waitForNewLabels } from "../stages/health/new-labels";
 import { checkSuccessorDropIns, checkSuccessorSettings, warnOfLostLabels } from "../stages/undeclared/check-successors";
 import type { DrainRecord } from "../model/drains/workloads";
@@ -167,8 +170,8 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: "its successors' processes",
         requiredAccess: "cluster",
         phases: ["cluster", "erase"],
-        steps: ({ handover, isDryRun }, { member }) =>
-            member && protectsWorkloads(handover) && isDryRun !== true && requireSuccessorProcesses,
+        steps: ({ handover, isDryRun }, { host, member }) =>
+            member && protectsWorkloads(handover) && isDryRun !== true && step(requireSuccessorProcesses, host),
     },
     {
         name: "the external address",
@@ -195,11 +198,17 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: "what would be lost after the drain",
         requiredAccess: "cluster",
         phases: ["erase"],
-        steps: (operation, { node, drainRecord, isDrained = false }) =>
+        steps: (operation, { host, node, steps, drainRecord, isDrained = false }) =>
             node &&
-            operation.isDryRun !== true &&
-            erasurePolicyOf(operation).protection !== "none" &&
-            step(checkLossesBeforeErasure, node, drainRecord, isDrained),
+            operation.isDryRun !== true && [
+                erasurePolicyOf(operation).protection !== "none" &&
+                    step(checkLossesBeforeErasure, node, drainRecord, isDrained),
+                rescuePolicyOf(operation)?.protection === "strict" && step(checkVolumesBeforeErasure, node),
+                host &&
+                    k0sUnitOf(host.hostFacts) &&
+                    !(steps.drain && operation.inputs.drain.enabled) &&
+                    warnOfUndrainedPods,
+            ],
     },
 ];
 

@@ -172,7 +172,7 @@ export function checkRemoval(
             } else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
-                if (plan.briefOutage !== undefined)
+                if (plan.briefOutage !== undefined && !removesServingNode)
                     report.warn(
                         `${plan.briefOutage}, so ${subject} is previewed as that of a broken node. \`up\` waits for it, and protects its workloads if it recovers`,
                     );

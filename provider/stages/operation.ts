@@ -224,6 +224,10 @@ export interface Progress {
     kubeletStart?: KubeletStartEvidence;
     /** When this node's replacement last passed its health checks, as a `performance.now()` value. */
     successorVerifiedAt?: number;
+    /** The checks that the leaving node has passed at any time during its removal. Its successor must pass them. */
+    passedChecks?: NodeHealth;
+    /** The leaving node's traffic, which is tested once, and only if its successor's does not pass. */
+    leavingNetwork?: NodeHealth;
     /** The result of the check before a removal's drain. */
     volumePlan?: VolumePlan;
     /** Reported once their pods have recovered, because only then is the downtime known. */

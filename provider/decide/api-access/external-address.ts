@@ -56,7 +56,9 @@ export function classifyCoverage(samples: readonly AddressSample[], controllerSt
     }
     if (responders.length === 0) return hasResponse(samples) ? "unknown" : "dead";
     if (responders.length > 1 || usesAllTargets) return "departing";
-    return responders.includes(stoppingId) ? "sole" : "elsewhere";
+    if (responders.includes(stoppingId)) return "sole";
+    // An unrecognised certificate may be that of the stopping controller.
+    return samples.some(({ responses }) => responses.includes("unknown")) ? "unknown" : "elsewhere";
 }
 
 /**

@@ -224,7 +224,8 @@ export function withPredecessorAdvice(
     const reachablePredecessor = blocking.find(({ node }) => attemptedHosts.includes(node.host));
     if (reachablePredecessor !== undefined)
         return withAdvice(
-            `${reachablePredecessor.node.host} responds to SSH; to have it removed as dead, power it off.`,
+            `${reachablePredecessor.node.host} responds to SSH; to have it removed as dead, power it off, which gives up its local volumes. ` +
+                `Otherwise first remove it in a run that adds no ${context.kind}.`,
         );
     if (context.kind === "controller") return withAdvice(adviceOnDeadControllers(context, cluster));
     const unpermitted = blocking.filter(({ mayRemoveUnreachable }) => !mayRemoveUnreachable).map(({ node }) => node);

@@ -1,5 +1,5 @@
 /**
- * A broken node gets no protection for its workloads (safety.md 38), and few checks after a change. So a node whose k0s
+ * A broken node keeps only the protection of its volumes (safety.md 38), and gets few checks after a change. So a node whose k0s
  * runs, or ran a moment ago, gets time to recover before it counts as broken.
  */
 import type { ClusterFacts } from "../../model/cluster";
@@ -14,8 +14,11 @@ import {
     isRecovering,
 } from "../dead-nodes/liveness";
 import { ownershipMarkerOf } from "../identity/identity";
-import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
+import { isActiveOrActivating, isHealthy, k0sUnitOf } from "../identity/scenario";
 import type { Plan } from "../tasks/facts";
+
+/** More than the default of `--node-monitor-grace-period`, after which the Node of a stopped kubelet is NotReady. */
+const NODE_MONITOR_SECONDS = 70;
 
 interface ObservedNode extends Pick<NodeAndMember, "node">, Partial<Pick<NodeAndMember, "member">> {
     /** Undefined if the node's own machine cannot be read. */
@@ -42,18 +45,31 @@ export function awaitReadyNode(observed: ObservedNode, cluster: ClusterFacts): W
     return { shouldRecheck: true, recheckSeconds: NOT_READY_GRACE_MS / 1000, briefOutage };
 }
 
-/** True if an interrupted removal appears to have stopped k0s. The marker is pulumi-mke's state file on the host. */
+/** The fields that make a plan wait until k0s on a Ready Node responds again, or Kubernetes has noticed its absence. */
+export function awaitResponsiveK0s({ host, node }: ObservedNode): Wait | undefined {
+    if (host === undefined || node?.ready !== true || isHealthy(host) || wasK0sStopped(host)) return undefined;
+    const briefOutage = `k0s does not respond, but Node ${node.name} is Ready`;
+    return { shouldRecheck: true, recheckSeconds: NODE_MONITOR_SECONDS, briefOutage };
+}
+
+/** True if k0s is not installed, or an interrupted operation has disabled it. The marker records that operation. */
 export function wasK0sStopped(host: HostFacts | undefined): boolean {
     if (host === undefined || host.status.state === "responding") return false;
-    const hasUnfinishedOperation = ownershipMarkerOf(host)?.operation !== undefined;
-    return hasUnfinishedOperation || k0sUnitOf(host) === undefined;
+    const unit = k0sUnitOf(host);
+    return unit === undefined || (!unit.enabled && ownershipMarkerOf(host)?.operation !== undefined);
+}
+
+/** An interrupted join or update may have left k0s unable to run. An interrupted drain has not touched it. */
+function wasLeftDown(host: HostFacts): boolean {
+    const { kind = "remove" } = ownershipMarkerOf(host)?.operation ?? {};
+    return kind !== "remove" && host.status.state !== "responding";
 }
 
 function mayRecover({ host, node, member }: ObservedNode, cluster: ClusterFacts): boolean {
     const hasKubelet = node !== undefined && (hasHeartbeat(node, cluster) || isRecovering(node, cluster));
     if (host === undefined) return hasKubelet;
     const unit = k0sUnitOf(host);
-    if (unit === undefined || wasK0sStopped(host)) return false;
+    if (unit === undefined || wasK0sStopped(host) || wasLeftDown(host)) return false;
     // The service is inactive for a moment in every restart, so recent signs of life count too.
     const hasControllerLease = member !== undefined && isRecentHeartbeat(lastHeartbeatOf(member, cluster), cluster.now);
     return isActiveOrActivating(unit) || hasKubelet || hasControllerLease || node?.ready === true;

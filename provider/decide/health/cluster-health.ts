@@ -140,6 +140,7 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
 function deadControllerAdvice({ members }: ClusterFacts): string {
     const hosts = members.filter(({ health }) => health !== "healthy").flatMap(({ peerHosts }) => peerHosts);
     return (
+        "To replace a controller that responds but cannot be repaired, first remove it in a run that adds no controller. " +
         "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the " +
         `program; then run \`${removeUnreachableCommand(hosts)}\`.`
     );

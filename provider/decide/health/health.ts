@@ -21,6 +21,11 @@ export function findRegressions(before: NodeHealth, after: NodeHealth): NodeHeal
     return filterHealth(nonPassingChecks(after), (check) => before[check]?.status === "ok");
 }
 
+/** The `latest` results, in which every check that passed `earlier` still counts as passed. */
+export function withEarlierPasses(earlier: NodeHealth, latest: NodeHealth): NodeHealth {
+    return { ...latest, ...filterHealth(earlier, (_, { status }) => status === "ok") };
+}
+
 export function nonPassingChecks(health: NodeHealth): NodeHealth {
     return filterHealth(health, (_, { status }) => status !== "ok");
 }

@@ -1,7 +1,9 @@
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdFromHex } from "../../model/cluster";
-import type { OperationRecord } from "../../model/host";
+import type { HostFacts, OperationRecord } from "../../model/host";
+import { wasK0sStopped } from "../health/brief-outage";
 import type { HealthExemptions } from "../health/cluster-health";
+import { ownershipMarkerOf } from "../identity/identity";
 import type { RemovePlan } from "../plans/plan-types";
 
 /**
@@ -25,6 +27,26 @@ export function findAlreadyRemovedMember(
     // `member` is set while the member is still in etcd. `removing` is the ID of the member that was to be removed.
     if (member !== undefined || record?.removing === undefined || record.kind === "add") return undefined;
     return memberIdFromHex(record.removing);
+}
+
+type Membership = Pick<RemovePlan, "member" | "steps" | "etcdMember">;
+
+/**
+ * True if the controller is an etcd member that has not been asked to leave: the plan still includes that request (the
+ * step "leave"), and `spec.leave` is not set on its EtcdMember.
+ */
+export function isActiveMember({ member, steps, etcdMember }: Membership): boolean {
+    return member !== undefined && steps.leave === "leave" && etcdMember?.leave !== true;
+}
+
+/**
+ * True if an interrupted removal has disabled k0s or asked its member to leave. It writes its record to the host only
+ * after it has checked the volumes.
+ */
+export function hasPassedIrreversibleStep(host: HostFacts | undefined, membership: Membership): boolean {
+    const record = host && ownershipMarkerOf(host)?.operation;
+    if (record?.kind !== "remove") return false;
+    return wasK0sStopped(host) || (record.removing !== undefined && !isActiveMember(membership));
 }
 
 /**

@@ -3,14 +3,15 @@
  * completes the plan: it finds the Kubernetes objects to delete, and chooses how a controller leaves etcd.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Member, NodeObject } from "../../model/cluster";
+import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { hasHeartbeat } from "../dead-nodes/liveness";
-import { awaitBriefOutage } from "../health/brief-outage";
+import { awaitBriefOutage, awaitResponsiveK0s, wasK0sStopped } from "../health/brief-outage";
+import { hasPassedIrreversibleStep, isActiveMember } from "./finish-removal";
 import { membershipProtocolOf } from "../etcd/membership-protocol";
 import type { VerdictReport } from "../etcd/etcd-verdict";
 import { findTargetControlNode, findTargetNode } from "./removal-target";
-import { isHealthy, isExactNodeOf, k0sUnitOf } from "../identity/scenario";
+import { isActiveOrActivating, isHealthy, isExactNodeOf, k0sUnitOf } from "../identity/scenario";
 import { isEtcdUnresponsive } from "../etcd/unresponsive-etcd";
 import { findNodeReusingAddress } from "./reused-address";
 import type { RemoveSteps } from "../tables/matrix";
@@ -44,10 +45,20 @@ export interface RemovalOutline {
 export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOutline): RemovePlan {
     const { classification, verdict, touchesHost, resumedOperation, resetRefusal } = outline;
     const node = findTargetNode(situation);
-    const steps = withStaleNodeDeleted(situation, outline, node);
+    const member = verdict?.member;
+    const host = touchesHost ? situation.host : undefined;
+    const membership = { member, etcdMember: verdict?.object, steps: withStaleNodeDeleted(situation, outline, node) };
+    // k0s stops the kubelet of a controller that has left etcd.
+    const mayRunKubelet = situation.role === "worker" || isActiveMember(membership);
+    const isDrainedFirst = mayRunKubelet && hasKubeletWithoutK0sStatus(host, node, situation.cluster);
+    const steps: RemoveSteps = { ...membership.steps, ...(isDrainedFirst && { drain: true, order: "drain-first" }) };
+    const outage =
+        (mayRunKubelet ? awaitResponsiveK0s({ host, node }) : undefined) ??
+        (hasPassedIrreversibleStep(host, membership)
+            ? undefined
+            : awaitBriefOutage({ host, node, member }, situation.cluster));
     const isNodeRetained = node !== undefined && !steps.deleteNode;
     const nodeReusingAddress = findNodeReusingAddress(situation);
-    const member = verdict?.member;
 
     const notes = [...outline.notes];
     if (touchesHost && steps.hostCleanup === "none") notes.push("k0s is not installed: the host is left unchanged");
@@ -79,7 +90,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
             resetRefusal !== undefined ||
             isNodeRetained ||
             (!hasInterruptedLeave(situation) && mayBeTransient(outline)),
-        ...awaitBriefOutage({ host: touchesHost ? situation.host : undefined, node, member }, situation.cluster),
+        ...outage,
         ...omitUndefined({ resumedOperation, resetRefusal }),
     };
 }
@@ -97,6 +108,17 @@ function withStaleNodeDeleted(
     if (node === undefined || resetRefusal !== undefined) return steps;
     const isKubeletGone = hasNoKubelet(situation.host, node) || !hasHeartbeat(node, situation.cluster);
     return isKubeletGone ? { ...steps, deleteNode: true } : steps;
+}
+
+/** The node matrix drains a host whose k0s does not respond late or never, but its kubelet may still stop pods. */
+function hasKubeletWithoutK0sStatus(
+    host: HostFacts | undefined,
+    node: NodeObject | undefined,
+    cluster: ClusterFacts,
+): boolean {
+    const unit = host && k0sUnitOf(host);
+    if (!host || !unit || !node || isHealthy(host) || wasK0sStopped(host)) return false;
+    return node.ready || (isActiveOrActivating(unit) && hasHeartbeat(node, cluster));
 }
 
 /** True if the Node's own machine is reachable and has no k0s service, even if the Node still appears Ready. */

@@ -35,8 +35,8 @@ export interface Evidence {
     readonly mayOtherNodesChange?: boolean | undefined;
     /** In a preview: a node that Pulumi has not shown yet may have a "move" rule that the removal inherits. */
     readonly mayInheritMoves?: boolean | undefined;
-    /** The node is broken. Of the rules for volumes, only "move" is carried out. */
-    readonly isRescue?: boolean;
+    /** The node is broken, and leaves whatever becomes of the volumes that have no "move" rule. */
+    readonly onlyMoves?: boolean;
     /** Before the drain: the claims that have been deleted, and that a running pod still holds. */
     readonly deletedClaims?: readonly { readonly claim: string; readonly pod: WorkloadPod }[];
     /** Before a removal's drain: the running pods that `drain.podSelector` or a rule leaves on the Node. */
@@ -138,7 +138,7 @@ const PEER_PROBLEMS: Readonly<Record<Exclude<PeerStatus, "ready">, string>> = {
 
 function volumeLoss(
     volume: VolumeEvidence,
-    { nodeName, drain, isFinal = false, isRescue = false, mayInheritMoves = false }: Evidence,
+    { nodeName, drain, isFinal = false, onlyMoves = false, mayInheritMoves = false }: Evidence,
 ): VolumeLoss {
     const { pod, isLocal, peers, nodeSelectorTerms, obstacle, podName } = volume;
     const what = describeVolume(volume, nodeName);
@@ -147,7 +147,7 @@ function volumeLoss(
     const fate = isLocal ? treatmentOf(drain, volume.subject).volumes : undefined;
     if (fate === undefined && mayInheritMoves && isLocal && volume.isMovable === true)
         return { kind: "volume", what, volume, isTransient: true };
-    if (fate === undefined || (isRescue && fate !== "move")) return { kind: "volume", what, volume };
+    if (fate === undefined || (onlyMoves && fate !== "move")) return { kind: "volume", what, volume };
     if (fate === "discard") return { kind: "discarded-volume", what, volume };
     if (fate !== "abandon" && isFinal) return { kind: "no-copy", what, volume };
     if (fate !== "move" && peers !== "ready") {

@@ -99,7 +99,7 @@ export interface Policy {
     readonly protection: Protection;
     /** Undefined for an update, such as a reboot. Everything but a shrink uses the column for replacements. */
     readonly kind: Handover["kind"] | undefined;
-    /** The node is broken, so only the move of a volume can stop its removal. */
+    /** The node is broken, so only a move that fails or, under "strict", a local volume can stop its removal. */
     readonly isRescue?: boolean;
     /** All workers of the stack leave, so their pods are expected to lack room. Only the loss of data stops that. */
     readonly isTeardown?: boolean;
@@ -122,8 +122,9 @@ export function stops(
     // A network volume outlasts the Nodes that could attach it.
     if (isTeardown && (!DATA_LOSSES.includes(loss.kind) || loss.volume?.isLocal === false)) return false;
     if (protection === "none") return false;
-    if (isRescue) return loss.kind === "no-copy" || loss.kind === "last-copy";
     const [strict, replacement, shrink]: Row = TABLE[loss.kind];
+    if (protection === "strict" && loss.volume?.isLocal === true) return strict;
+    if (isRescue) return loss.kind === "no-copy" || loss.kind === "last-copy";
     if (protection === "strict") return strict;
     return kind === "shrink" ? shrink : replacement;
 }

@@ -63,11 +63,15 @@ export interface Handover {
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
     /**
      * The leaving node is still a healthy part of the cluster, so it can stay in service if a workload check fails. If
-     * false, only the move of a volume can block the removal.
+     * false, only its local volumes can block the removal.
      */
     readonly isServing: boolean;
     /** The host is reachable and provably this resource's. */
     readonly hasHostAccess?: boolean;
+    /** `"strict"` keeps its local volumes even if it is broken: its host is accessible, not wiped and not half removed. */
+    readonly guardsVolumes?: boolean;
+    /** Its etcd member is unhealthy, so no controller can join until it has left or recovered. */
+    readonly blocksJoins?: boolean;
     /** Set for a shrink in a run that declares no nodes. */
     readonly partialDestroy?: PartialDestroy;
     /** Unless the list is empty, one of these nodes must pass every health check that the leaving node passes. */

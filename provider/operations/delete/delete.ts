@@ -53,7 +53,7 @@ import {
 } from "./after-cluster-destroy";
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
-import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
+import { waitForResumedRemovals, handoverOf } from "./handover";
 import { waitIfAddressIsPinned } from "./pinned-controller";
 import { redirectAndRetry } from "./redirect-workers";
 import type { Handover } from "../../model/drains/handover";
@@ -141,7 +141,6 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         },
         resolveRefusal: (refusal) => (node.isEarly ? undefined : redirectAndRetry(node, refusal)),
         prepare: async ({ plan, ...round }) => {
-            if (plan.kind === "remove") await waitUntilNotReady({ ...round, plan });
             await waitForResumedRemovals({ ...round, plan });
             await waitIfAddressIsPinned({ ...round, plan });
         },

@@ -14,18 +14,15 @@ import { asKnownString, type RawObject } from "../../model/raw-object";
 import { explicitDrain } from "../../run/current-settings";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
-import { pollNotReady } from "../../stages/node/delete-node";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
 import type { NodeOutputs } from "../../state/outputs";
 import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { wasK0sStopped } from "../../decide/health/brief-outage";
-import { mayMoveVolumes, findVolumeSources } from "../../stages/workloads/may-move";
-import { Deadline, waitFor } from "../../basics/deadline";
+import { findVolumeSources } from "../../stages/workloads/may-move";
+import { hasK0sState } from "../../decide/join/bootstrap";
+import { hasPassedIrreversibleStep, isActiveMember } from "../../decide/removal/finish-removal";
 import { readPartialDestroy } from "./partial-destroy";
-
-/** More than the default of `--node-monitor-grace-period`. */
-const NODE_MONITOR_SECONDS = 70;
 
 /**
  * Collects what the workload checks need to know: which successors exist, and whether the node is still in service.
@@ -52,8 +49,17 @@ export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, pla
     };
 }
 
-export function conditionOf(facts: Facts, plan: RemovePlan): Pick<Handover, "isServing" | "hasHostAccess"> {
-    return { isServing: isStillInService(facts, plan), hasHostAccess: plan.touchesHost && facts.host !== undefined };
+export function conditionOf(
+    facts: Facts,
+    plan: RemovePlan,
+): Pick<Handover, "isServing" | "hasHostAccess" | "guardsVolumes" | "blocksJoins"> {
+    const host = plan.touchesHost ? facts.host : undefined;
+    return {
+        isServing: isStillInService(facts, plan),
+        hasHostAccess: host !== undefined,
+        guardsVolumes: host !== undefined && hasK0sState(host) && !hasPassedIrreversibleStep(host, plan),
+        blocksJoins: plan.member !== undefined && plan.member.health !== "healthy",
+    };
 }
 
 /** `isServing` alone does not prove this, because a Node stays Ready for a while after an interrupted removal. */
@@ -61,14 +67,6 @@ export function isStillInService({ cluster, host, inputs, nodeName, state }: Fac
     const isUntouchedByRemoval = (inputs.role === "worker" || isActiveMember(plan)) && !wasK0sStopped(host);
     // The preview of a deleted resource has no state, and identifies the node through its host.
     return isUntouchedByRemoval && isServing({ nodeName, ...state }, cluster);
-}
-
-/**
- * True if the controller is an etcd member that has not been asked to leave: the plan still includes that request (the
- * step "leave"), and `spec.leave` is not set on its EtcdMember.
- */
-function isActiveMember({ member, steps, etcdMember }: RemovePlan): boolean {
-    return member !== undefined && steps.leave === "leave" && etcdMember?.leave !== true;
 }
 
 /**
@@ -104,21 +102,4 @@ export async function waitForResumedRemovals({ session: { run, cluster, log }, f
     const sources = await findVolumeSources(cluster.kube, facts.inputs.drain, broken);
     const earlierNames = [...drainedNodeNames, ...sources.map(({ name }) => name)];
     await waitForOtherOperations(() => runningRemovals().filter((name) => earlierNames.includes(name)), log);
-}
-
-/**
- * A Node stays Ready for almost a minute after k0s has stopped. Meanwhile its volumes can move neither through a drain
- * nor as those of a broken node, so this waits for Kubernetes to notice.
- */
-export async function waitUntilNotReady({ session, facts, plan }: ReconcileRound<RemovePlan>): Promise<void> {
-    const { inputs, nodeName } = facts;
-    if (plan.steps.drain || !isStillInService(facts, plan)) return;
-    if (!(await mayMoveVolumes(session.cluster.kube, inputs.drain, plan.node))) return;
-    const deadline = Deadline.afterSeconds(NODE_MONITOR_SECONDS);
-    await waitFor({
-        stage: "waiting until the Node is NotReady",
-        deadline,
-        interval: 2000,
-        poll: async () => (deadline.expired ? { done: nodeName } : pollNotReady(session.cluster.kube, nodeName)),
-    });
 }

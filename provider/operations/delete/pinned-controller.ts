@@ -1,4 +1,3 @@
-import { bestEffort } from "../../basics/best-effort";
 import { keepsApiRoutes } from "../../decide/api-access/api-routes";
 import { daemonSetsWithAddress } from "../../decide/api-access/pinned-address";
 import { isHealthyMember } from "../../decide/tasks/remove";
@@ -16,7 +15,7 @@ export async function waitIfAddressIsPinned({ session, facts }: ReconcileRound):
     const otherRemovals = (): string[] =>
         run.inFlight.removalsOfKind(inputs, state.clusterId).filter((name) => name !== nodeName);
     if (otherRemovals().length === 0) return;
-    const daemonSets = (await bestEffort(cluster.kube.system.daemonSets())) ?? [];
+    const daemonSets = await cluster.kube.system.daemonSets();
     if (daemonSetsWithAddress([inputs.host, peerAddress], daemonSets).length === 0) return;
     await run.inFlight.untracked(node, () => waitForOtherOperations(otherRemovals, log));
 }

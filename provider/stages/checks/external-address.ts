@@ -28,6 +28,7 @@ import {
     mergeCoverage,
     remainingMemberIds,
 } from "../../decide/api-access/external-address";
+import { GLITCH_MS } from "../../decide/health/glitches";
 import { type AddressSample, findMemberByAddress, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";
@@ -44,7 +45,7 @@ type DisruptionKind = "removal" | "stop";
  * backend. `timeouts.api` caps every wait, including `Infinity`. A value that is not listed ends the wait at once.
  */
 const COVERAGE_WAIT_MS: Record<DisruptionKind, Partial<Record<Coverage, number>>> = {
-    removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
+    removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000, unknown: GLITCH_MS },
     stop: { sole: 30_000 },
 };
 /** How long a balancer may take to fail over. */
@@ -182,6 +183,7 @@ function waitForRemainingBackend(
     const started = performance.now();
     const mayTestFailover = disruption === "removal" && target !== undefined;
     let coverage: Coverage = "unknown";
+    let lastKnown = { coverage: "unknown" as Coverage, at: started };
     const poll = async (): Promise<PollResult<Coverage>> => {
         const previous = coverage;
         // Merge the results, so that an inconclusive sample does not hide a problem that an earlier sample found.
@@ -189,10 +191,13 @@ function waitForRemainingBackend(
         if (coverage === "sole" && previous !== "sole" && mayTestFailover)
             log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
         const maxWaitMs = COVERAGE_WAIT_MS[disruption][coverage] ?? 0;
-        const shouldWait = !deadline.expired && performance.now() - started < maxWaitMs;
-        return shouldWait
-            ? { pendingReason: "waiting for the load balancer to use a controller that stays" }
-            : { done: coverage };
+        // One failed handshake also leaves a controller unrecognised, so "unknown" counts only if it lasts.
+        if (coverage !== "unknown") lastKnown = { coverage, at: performance.now() };
+        if (performance.now() - (coverage === "unknown" ? lastKnown.at : started) >= maxWaitMs)
+            return { done: coverage };
+        return deadline.expired
+            ? { done: lastKnown.coverage }
+            : { pendingReason: "waiting for the load balancer to use a controller that stays" };
     };
     return waitFor({ stage: STAGE, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
 }

@@ -9,6 +9,7 @@ import { findClaims } from "../../decide/api-access/virtual-ip";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
+import { sampleUntilLasting } from "../lasting";
 import type { HostContext, HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 import { type LostRoute, openStayingControllers, requireRoute } from "./api-routes";
@@ -21,7 +22,12 @@ export async function checkVirtualIp(operation: HostOperation, member: Member): 
     if (!mayStayForRoute(inputs, member, handover) || !haveCommonAddress([address], hostFacts.addresses)) return;
     const claims = await readClaims(cluster.kube, operation, address);
     if (claims.length === 0) return;
-    const staying = await openStayingControllers(operation, member);
+    const opened = new Map<bigint, HostContext | undefined>();
+    const staying = await sampleUntilLasting(
+        { stage: "checking the virtual IP", isReversible: true },
+        () => openStayingControllers(operation, member, opened),
+        (hosts) => (hosts === undefined && !isDryRun ? "a controller that stays is unreachable" : undefined),
+    );
     const holding = `it holds spec.api.externalAddress (${address}) through ${shortList(claims)}`;
     // A joining controller inherits k0s's own load balancing.
     if (staying === undefined && isDryRun && !haveCommonAddress([address], virtualAddressesOf(cluster.config)))

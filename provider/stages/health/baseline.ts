@@ -18,10 +18,12 @@ import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { measureBalancerRotation } from "../checks/load-balancer-rotation";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, stage } from "../stage";
-import { measureNetwork, readSystemFacts, healthFromStatuses } from "./measure";
+import { measureNetwork, readSteadySystemFacts, readSystemFacts, healthFromStatuses } from "./measure";
 import { observeCluster } from "./observe-cluster";
 
 const STAGE = "measuring the node's health";
+/** Short, because a network policy that blocks the test costs every node of a rollout this much. */
+const RETEST_MS = 2000;
 const AGENT_CHECK = POD_CHECK_PREFIX + KONNECTIVITY_AGENT;
 
 /**
@@ -64,17 +66,19 @@ async function measureNodeHealth(
     // pulumi-mke 0.6.1 and older saved no baseline, so an interrupted upgrade, restart or maintenance may have none.
     // That update may have caused the current failures, so do not record them as normal.
     const wasInterrupted = listUnfinishedUpdates(node).length > 0;
-    const facts = await readSystemFacts(cluster, node);
+    // If the Node is NotReady or `k0s status` does not respond, the pod statuses are out of date.
+    const isRunning = node.ready && hostFacts.status.state === "responding";
+    const wait = { stage: STAGE, deadline };
+    const facts = await (isRunning ? readSteadySystemFacts(cluster, node, wait) : readSystemFacts(cluster, node));
     // An interrupted upgrade is an exception, because the cluster has a record of what failed before the upgrade.
     const failing = wasInterrupted && !isUpgrade ? [] : await findToleratedComponents(operation, facts, isUpgrade);
     const toleratedFailures: NodeHealth = Object.fromEntries(
         failing.map((name) => [POD_CHECK_PREFIX + name, { status: "failing" }]),
     );
-    // If the Node is NotReady or `k0s status` does not respond, the pod statuses are out of date.
-    if (!node.ready || hostFacts.status.state !== "responding") return toleratedFailures;
+    if (!isRunning) return toleratedFailures;
     // If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
     if (mayHaveStaleNetwork(hostFacts.podNetwork, node)) return toleratedFailures;
-    const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
+    const network = wasInterrupted ? {} : await measureNetwork(operation, node, wait, RETEST_MS);
     const statuses = healthFromStatuses(facts);
     return {
         ...toleratedFailures,

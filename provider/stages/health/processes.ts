@@ -7,12 +7,13 @@ import { shortList } from "../../basics/text";
 import { listComponentErrors } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
 import { acceptDegradedAdvice } from "../../model/checks/health";
-import type { SupervisedProcess } from "../../model/host";
+import type { HostFacts, SupervisedProcess } from "../../model/host";
 import { requireSettledSuccessor } from "../checks/new-host";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation, Operation } from "../operation";
 import { onlyIf, stage, withWarning, type Outcome } from "../stage";
 import { commandDeadline } from "../timing";
+import { sampleUntilLasting } from "../lasting";
 import { reprobe } from "../reprobe";
 
 const STAGE = "checking the controller's processes";
@@ -75,15 +76,12 @@ async function failingProcessError(
  * Before a controller is removed, its successors must still work; they may have joined in an earlier run. If none is
  * known, all controllers that stay take over, and are checked if SSH reaches them.
  */
-export async function requireSuccessorProcesses({
-    handover,
-    peers,
-    inputs,
-    machineFacts,
-    log,
-}: Operation): Promise<void> {
+export async function requireSuccessorProcesses(
+    { handover, peers, inputs, machineFacts, log }: Operation,
+    host: HostOperation | undefined,
+): Promise<void> {
     // Removing a controller whose own processes fail loses nothing.
-    if (machineFacts === undefined || findFailingProcesses(machineFacts).length > 0) return;
+    if (machineFacts === undefined || (host !== undefined && (await keepsFailing(host)))) return;
     const controllers = peers.listControllers();
     const owners = [inputs, ...(handover?.successors ?? [])].map(({ owner }) => owner);
     const successors = controllers.filter((peer) => owners.includes(peer.inputs.owner));
@@ -97,4 +95,13 @@ export async function requireSuccessorProcesses({
         // If cloud-init has never ended on this machine either, it is no sign of a coming reboot.
         if (machineFacts.runsCloudInit !== true) await requireSettledSuccessor(peer);
     }
+}
+
+/** A process that has been restarted once also counts as failing for a few seconds, so the failure must last. */
+async function keepsFailing(host: HostOperation): Promise<boolean> {
+    const describeFailure = (facts: HostFacts): string | undefined =>
+        findFailingProcesses(facts).map(describeFailingProcess)[0];
+    if (describeFailure(host.hostFacts) === undefined) return false;
+    const facts = await sampleUntilLasting({ stage: STAGE, isReversible: true }, () => reprobe(host), describeFailure);
+    return describeFailure(facts) !== undefined;
 }

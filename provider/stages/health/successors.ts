@@ -1,7 +1,7 @@
 /**
  * Keeps a healthy node from being replaced by a broken node (safety.md 31). Suppose that the program replaces worker w1
  * with w2. Then w2 is a "successor" of w1, and w1 is removed only once w2 passes every health check that w1 passes. A
- * check that w1 fails too is not required of w2.
+ * check that w1 fails too is not required of w2, unless w1 has passed it at any time during its removal.
  *
  * An `owner` is the ID of a node's Pulumi resource.
  */
@@ -11,7 +11,9 @@ import { bestEffort } from "../../basics/best-effort";
 import { shortHash } from "../../basics/hash";
 import { NamedQueues } from "../../basics/queue";
 import { shortList } from "../../basics/text";
-import { nonPassingChecks, collectReasons, findRegressions } from "../../decide/health/health";
+import { isBrieflyNotReady } from "../../decide/dead-nodes/liveness";
+import { GLITCH_MS } from "../../decide/health/glitches";
+import { nonPassingChecks, collectReasons, findRegressions, withEarlierPasses } from "../../decide/health/health";
 import { describeFault } from "../../decide/health/system-pods";
 import { findNodeOfResource, checkSchedulable, findNodesReplacedBy } from "../../decide/workloads/successors";
 import { haveCommonAddress } from "../../model/addresses";
@@ -32,7 +34,7 @@ import type { SystemPod } from "../../model/checks/system-pods";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { overrideCommand } from "../workloads/overrides";
-import { measureNetwork, readSystemFacts, healthFromStatuses } from "./measure";
+import { measureNetwork, readSteadySystemFacts, readSystemFacts, healthFromStatuses } from "./measure";
 import type { NodeUnderTest } from "./traffic";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
 
@@ -96,7 +98,10 @@ export const verifySuccessors = stage(
             const nodes = await cluster.kube.nodes();
             const oldNode = findNodeByName(nodes, nodeName);
             if (oldNode === undefined) return { done: `Node ${nodeName} no longer exists` };
-            const comparison = new SuccessorComparison(operation, oldNode);
+            // Traffic from a Node that is NotReady is not tested, and its pods' statuses prove nothing.
+            if (isBrieflyNotReady(oldNode, { heartbeats: {}, now: cluster.kube.now() }) && !wait.deadline.expired)
+                return { pendingReason: `Node ${nodeName} has only just become NotReady` };
+            const comparison = new SuccessorComparison(operation, oldNode, nodes, wait.deadline);
             const reasons: string[] = [];
             unreadySuccessors = [];
             const otherNodes = nodes.filter((candidate) => candidate !== oldNode);
@@ -152,11 +157,11 @@ function successorNotReadyError(
 
 /** Compares successors with the leaving node, which is measured only if a successor fails a check. */
 class SuccessorComparison {
-    private oldNetwork: Promise<NodeHealth> | undefined;
-
     constructor(
         private readonly operation: RemovalOperation,
         private readonly oldNode: NodeObject,
+        private readonly nodes: readonly NodeObject[],
+        private readonly deadline: Deadline,
     ) {}
 
     /** Why the Node cannot take over; empty if it can. */
@@ -165,30 +170,34 @@ class SuccessorComparison {
         if (statusProblems.length > 0) return statusProblems;
         const failedNetworkChecks = nonPassingChecks(await this.testNetwork(node));
         if (Object.keys(failedNetworkChecks).length === 0) return [];
-        this.oldNetwork ??= this.testNetwork(this.oldNode);
-        return collectReasons(findRegressions(await this.oldNetwork, failedNetworkChecks));
+        const { progress } = this.operation;
+        progress.leavingNetwork ??= await this.testNetwork(this.oldNode, GLITCH_MS);
+        return collectReasons(findRegressions(progress.leavingNetwork, failedNetworkChecks));
     }
 
     private async findStatusProblems(node: NodeObject, successor: Successor): Promise<string[]> {
-        const { cluster } = this.operation;
+        const { cluster, progress } = this.operation;
         const facts = await readSystemFacts(cluster, node);
         const failedChecks = nonPassingChecks({
             ...healthFromStatuses(facts),
             ...checkSchedulable(facts.node, successor, { isLeaving: false }),
         });
         if (Object.keys(failedChecks).length === 0) return [];
-        const oldHealth = healthFromStatuses(await readSystemFacts(cluster, this.oldNode));
+        const wait = { stage: STAGE, deadline: this.deadline, isReversible: true };
+        const oldFacts = await readSteadySystemFacts(cluster, this.oldNode, wait);
+        const oldHealth = healthFromStatuses(oldFacts);
         // The taint from the `drain.evictTaint` input may have evicted system pods from the old Node. Their checks are
         // then "pending". Count those checks as passed, so that the successor must still run the pods.
         const evictedPodChecks =
             EVICT_TAINT_ANNOTATION in this.oldNode.annotations
                 ? filterHealth(oldHealth, (_, { status }) => status === "pending")
                 : {};
-        const requiredChecks = {
+        const requiredChecks = withEarlierPasses(progress.passedChecks ?? {}, {
             ...oldHealth,
             ...markAllPassed([HEALTH_CHECK.ready, ...Object.keys(evictedPodChecks)]),
             ...checkSchedulable(this.oldNode, successor, { isLeaving: true }),
-        };
+        });
+        progress.passedChecks = requiredChecks;
         const reasons = Object.entries(findRegressions(requiredChecks, failedChecks)).map(([check, { what = check }]) =>
             this.withPodCause(check, what, facts.pods),
         );
@@ -212,18 +221,18 @@ class SuccessorComparison {
     }
 
     /** Tests a Node's pod network. The leaving node's host may serve as a source of the test connections. */
-    private async testNetwork(node: NodeObject): Promise<NodeHealth> {
-        const { cluster, clusterFacts, target, hostOf } = this.operation;
+    private async testNetwork(node: NodeObject, patienceMs = 0): Promise<NodeHealth> {
+        const { cluster, target, hostOf } = this.operation;
         const subject: NodeUnderTest = {
             cluster,
-            clusterFacts,
+            clusterFacts: { nodes: this.nodes },
             nodeName: node.name,
             hostOf: (peer) => (peer.name === this.oldNode.name ? target : hostOf(peer)),
         };
         // Use a separate deadline. If the test on the old Node failed only for lack of time, the successor would
         // wrongly be excused from passing it.
         const measure = (): Promise<NodeHealth> =>
-            measureNetwork(subject, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
+            measureNetwork(subject, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) }, patienceMs);
         // Run one test at a time per Node, and report nothing while queued.
         const health = await networkTestQueues.run(node.uid, 1, () => undefined, measure);
         // If the test pod has no address, inbound traffic was not tested and must not count as passed.

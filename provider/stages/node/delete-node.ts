@@ -71,6 +71,6 @@ function findStaleNode({ clusterFacts, hostFacts, nodeName }: HostOperation): No
     return hasHeartbeat(node, clusterFacts) ? undefined : node;
 }
 
-export async function pollNotReady(kube: Kube, name: string): Promise<PollResult<string>> {
+async function pollNotReady(kube: Kube, name: string): Promise<PollResult<string>> {
     return (await kube.node(name))?.ready === true ? { pendingReason: `Node ${name} is still Ready` } : { done: name };
 }

@@ -1,7 +1,10 @@
-import { hasHeartbeat, isRecentHeartbeat } from "../../decide/dead-nodes/liveness";
+import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
 import type { NodeObject } from "../../model/cluster";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { Operation } from "../operation";
+
+/** The duration of a kubelet's Lease. A restart of k0s or an outage of the API also costs a few renewals. */
+const LEASE_DURATION_MS = 40_000;
 
 /** Detects that the kubelet has stopped while its Node is being drained. Used if the host is unreachable over SSH. */
 export class KubeletWatch {
@@ -21,14 +24,13 @@ export class KubeletWatch {
         return this.isStopped;
     }
 
-    /** Returns true if the kubelet has stopped renewing its Lease. */
+    /** Returns true if the kubelet has let its Lease expire. */
     async hasKubeletStopped(): Promise<boolean> {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASE_NAMESPACE, nodeName);
         const renewedAt = Date.parse(lease?.renewTime ?? "");
         // A Lease without a renewal time is inconclusive.
-        this.isStopped =
-            lease === undefined || (!Number.isNaN(renewedAt) && !isRecentHeartbeat(renewedAt, cluster.kube.now()));
+        this.isStopped = lease === undefined || cluster.kube.now() - renewedAt > LEASE_DURATION_MS;
         return this.isStopped;
     }
 }

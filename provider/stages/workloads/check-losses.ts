@@ -31,6 +31,7 @@ import { onlyIf } from "../stage";
 import { findUnreachable } from "../volumes/hosts";
 import { type MovePlan, planMoves } from "../volumes/plan-moves";
 import {
+    awaitSteadyPods,
     readDrainContext,
     readEvictionEvidence,
     readRemainingPods,
@@ -39,7 +40,7 @@ import {
     readDeletedClaims,
 } from "./evidence";
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
-import { erasurePolicyOf, policyOf, rescuePolicyOf } from "./overrides";
+import { erasurePolicyOf, policyOf, removalPolicyOf, rescuePolicyOf } from "./overrides";
 import { type DeletionPlan, planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
 import { mergeClaims } from "./record-workloads";
@@ -48,10 +49,12 @@ import {
     isUndecided,
     lossCheck,
     requireNoStoppingLoss,
+    STAGE,
     type Subject,
     toRunObstacle,
     type WordedPolicy,
 } from "./refuse-losses";
+import { findUnsyncedPeers } from "./synced";
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 import { moveAdvice } from "./loss-advice";
@@ -120,29 +123,35 @@ interface VolumeFindings {
 /** Refuses if a loss stops the removal. Otherwise sets `progress.volumePlan`. */
 export async function planVolumes(operation: Subject, node: NodeObject): Promise<VolumeFindings> {
     const { cluster, handover, inputs, nodeName, progress, isDryRun = false } = operation;
-    const policy = rescuePolicyOf(operation) ?? erasurePolicyOf(operation);
+    const policy = removalPolicyOf(operation);
     const { isRescue = false } = policy;
     const isProtected = policy.protection !== "none" && !isRescue;
     // `inspect` does not know the kind of the removal, so it refuses nothing and lists every loss.
     const isInspection = isDryRun && handover === undefined;
     const checksEvictions = inputs.drain.enabled && (isProtected || isInspection);
     const appliesRules = inputs.drain.enabled && (protectsWorkloads(handover) || isRescue || isInspection);
+    const onlyMoves = isRescue && policy.protection !== "strict";
+    const givenUpClaims = (isRescue && progress.volumePlan?.lostClaims) || [];
     const plan = await requireNoStoppingLoss(operation, policy, async () => {
-        const { volumes, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
+        if (isProtected && !isDryRun) await awaitSteadyPods(operation, STAGE);
+        const { volumes: all, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
+        // The rule that gave a volume up cannot be checked again once the drain has evicted the volume's pod.
+        const volumes = all.filter(({ claim, pod }) => pod !== undefined || !givenUpClaims.includes(claim));
         const ruled = volumes.filter(({ isLocal }) => isLocal && appliesRules);
         const movePlan = await planMoves(
             operation,
             ruled.filter(({ subject }) => treatmentOf(inputs.drain, subject).volumes === "move"),
         );
         const deleting = await planDeletions(operation, isRescue ? [] : ruled);
-        const obstacles = new Map([...movePlan.obstacles, ...deleting.obstacles]);
+        const unsynced = isRescue && !onlyMoves && !isDryRun ? await findUnsyncedPeers(operation, ruled) : [];
+        const obstacles = new Map([...movePlan.obstacles, ...deleting.obstacles, ...unsynced]);
         const evidence: Evidence = {
             nodeName,
             volumes: volumes.map((volume) => ({ ...volume, obstacle: obstacles.get(volume.name) })),
             drain: inputs.drain,
             unreachableVolumes,
             isFinal: !appliesRules,
-            isRescue,
+            onlyMoves,
             mayOtherNodesChange: handover?.mayOtherNodesChange,
             mayInheritMoves: handover?.mayInheritMoves,
             ...(isProtected &&
@@ -174,7 +183,9 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
     const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
     progress.volumePlan = {
         moves: moving.moves,
-        lostClaims: accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim),
+        lostClaims: [
+            ...new Set([...givenUpClaims, ...accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim)]),
+        ],
         claimsToRecreate: mergeClaims(
             [],
             handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []),
@@ -233,6 +244,11 @@ export const checkLossesBeforeErasure = lossCheck(
         });
     },
 );
+
+/** The same for a broken node, whose volumes move only after this check. */
+export const checkVolumesBeforeErasure = lossCheck(async (operation: Subject, node: NodeObject) => {
+    await planVolumes(operation, node);
+});
 
 /** Refuses the drain of an update, such as a reboot, if an evicted pod would not return. */
 export const checkLossesOfUpdate = lossCheck(async (operation: Subject) => {

@@ -1,5 +1,7 @@
 /** Reads what is on a Node, for `losses`. Nothing here writes, so that a dry run can use it. */
 import type { Kube } from "../../adapters/kube";
+import { Deadline } from "../../basics/deadline";
+import { hasJustBecomeUnready } from "../../decide/health/glitches";
 import { parseTaint } from "../../decide/host/taints";
 import type { SystemPodFacts } from "../../decide/health/system-pods";
 import {
@@ -24,8 +26,10 @@ import {
     type WorkloadPod,
     hasFinished,
     parseQualifiedName,
+    qualifiedName,
 } from "../../model/drains/workloads";
 import { readSystemFacts } from "../health/measure";
+import { sampleUntilLasting } from "../lasting";
 import { podsToEvict, type PodFilter } from "../node/drain-round";
 import type { Operation } from "../operation";
 import { withCreateFailure } from "./create-failures";
@@ -39,6 +43,18 @@ import { discountCrashLoops } from "../../decide/workloads/pod-outlook";
 /** The pods that a drain would evict now. */
 export async function listEvictablePods(kube: Kube, nodeName: string, settings: RuleSettings): Promise<WorkloadPod[]> {
     return podsToEvict(await kube.workloads.podsOn(nodeName), settings);
+}
+
+/** A pod that is not Ready counts for less in the checks, so one that was Ready a moment ago gets time to recover. */
+export async function awaitSteadyPods(
+    { cluster: { kube }, inputs, nodeName }: Operation,
+    stage: string,
+): Promise<void> {
+    await sampleUntilLasting(
+        { stage, deadline: Deadline.afterSeconds(inputs.timeouts.api / 2), isReversible: true },
+        async () => (await kube.workloads.podsOn(nodeName)).find((pod) => hasJustBecomeUnready(pod, kube.now())),
+        (pod) => pod && `${qualifiedName(pod)} has only just become unready`,
+    );
 }
 
 /** The workloads that must recover if these pods are evicted. */

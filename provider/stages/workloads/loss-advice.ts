@@ -75,6 +75,28 @@ export function adviceFor(
     stopping: readonly Loss[],
     otherAffectedNodes: readonly string[] = [],
 ): string[] {
+    const { handover } = operation;
+    if (handover === undefined || !blocksSuccessor(operation)) return waysPast(operation, stopping, otherAffectedNodes);
+    // Pulumi creates the successor first, so no rule or waiver helps in this run.
+    const dropped = {
+        ...operation,
+        handover: { ...handover, isStillDeclared: false },
+    };
+    return [
+        "No controller can join while this one is unhealthy. Unless you can repair it, first remove it in a run that adds no controller.",
+        ...waysPast(dropped, stopping, otherAffectedNodes),
+    ];
+}
+
+function blocksSuccessor({ handover }: PolicyContext): boolean {
+    return handover?.blocksJoins === true && handover.kind === "replacement";
+}
+
+function waysPast(
+    operation: PolicyContext,
+    stopping: readonly Loss[],
+    otherAffectedNodes: readonly string[],
+): string[] {
     const volumes = stopping.filter(isVolumeLoss).map(({ volume }) => volume);
     const otherLosses = stopping.filter((loss) => !isVolumeLoss(loss));
     const { drain } = operation.inputs;
@@ -125,7 +147,7 @@ export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvi
     const condition = `To copy the data to ${target}`;
     // A stored rule comes before an inherited one.
     const canInherit =
-        inputs.drain.inheritedMoves !== undefined &&
+        (inputs.drain.inheritedMoves !== undefined || blocksSuccessor(operation)) &&
         movable.every(({ subject }) => treatmentOf(inputs.drain, subject).volumes === undefined);
     const advice = canInherit
         ? `${condition}, add ${rules.join(", ")} to \`drain.rules\` of every ${nodeKindOf(inputs.role)} that remains in the program.`

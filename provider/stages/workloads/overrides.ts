@@ -31,7 +31,16 @@ export function erasurePolicyOf(operation: PolicyContext): Policy {
 export function rescuePolicyOf(operation: PolicyContext): Policy | undefined {
     const { handover, inputs } = operation;
     const canRescue = handover?.isServing === false && handover.hasHostAccess === true && handover.kind !== "destroy";
-    return canRescue && inputs.drain.enabled ? { ...policyOf(operation), isRescue: true } : undefined;
+    if (!canRescue) return undefined;
+    const policy = { ...policyOf(operation), isRescue: true };
+    if (policy.protection === "strict" && handover.guardsVolumes === true) return policy;
+    if (!inputs.drain.enabled) return undefined;
+    return policy.protection === "strict" ? { ...policy, protection: "standard" } : policy;
+}
+
+/** The policy for the checks before a removal's drain, whether the node is healthy or broken. */
+export function removalPolicyOf(operation: PolicyContext): Policy {
+    return rescuePolicyOf(operation) ?? erasurePolicyOf(operation);
 }
 
 /**

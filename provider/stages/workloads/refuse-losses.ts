@@ -12,10 +12,10 @@ import { redactToSingleLine } from "../../model/options/secrets";
 import type { HostOperation, Operation } from "../operation";
 import { type Action, action, stage, stageValue } from "../stage";
 import { adviceFor } from "./loss-advice";
-import { erasurePolicyOf } from "./overrides";
+import { removalPolicyOf } from "./overrides";
 import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
-const STAGE = "checking for losses";
+export const STAGE = "checking for losses";
 
 export type Subject = Operation & Pick<HostOperation, "isDryRun">;
 
@@ -101,7 +101,7 @@ export function describeLosses({ inputs }: { readonly inputs: Partial<NodeInputs
 
 /** True if a loss that a dry run has let pass, because it is not certain yet, would stop the removal. */
 export function isUndecided(operation: Subject, loss: Loss): boolean {
-    return operation.handover !== undefined && stops(erasurePolicyOf(operation), loss);
+    return operation.handover !== undefined && stops(removalPolicyOf(operation), loss);
 }
 
 export function describeWarning(operation: Subject, loss: Loss): string {

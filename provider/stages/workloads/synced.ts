@@ -1,5 +1,6 @@
 /** Runs the `synced` commands of `drain.rules`, for applications whose replicas are Ready before they have all data. */
 import { Deadline } from "../../basics/deadline";
+import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
 import { readyPods } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { redactCommandOutput, redactToSingleLine } from "../../model/options/secrets";
@@ -35,6 +36,28 @@ export async function findUnsynced(
         }
     }
     return undefined;
+}
+
+/** A broken node's replica is not drained and restored, so its peers must have all data before it is given up. */
+export async function findUnsyncedPeers(
+    operation: Operation,
+    volumes: readonly VolumeEvidence[],
+): Promise<Map<string, Obstacle>> {
+    const { cluster, inputs, nodeName } = operation;
+    const obstacles = new Map<string, Obstacle>();
+    for (const { name, subject, workload, peers } of volumes) {
+        const { volumes: fate, syncCommands } = treatmentOf(inputs.drain, subject);
+        if (fate !== "recreate" || syncCommands.length === 0 || workload === undefined || peers !== "ready") continue;
+        const family = await new WorkloadReader(cluster.kube.workloads).withSiblings(workload);
+        const elsewhere = family.map((each) => ({
+            ...each,
+            pods: each.pods.filter((pod) => pod.nodeName !== nodeName),
+        }));
+        const what = await findUnsynced(operation, elsewhere);
+        const advice = "Run `pulumi up` again once the other replicas have all data.";
+        if (what !== undefined) obstacles.set(name, { what, advice, isTransient: true });
+    }
+    return obstacles;
 }
 
 /** Waits until the commands succeed for the record's workloads, unless the node's checks are waived. */

@@ -33,6 +33,7 @@ describe("the evidence about the external address", () => {
         ["another old target of a cloud's balancer", "departing", zones([LEAVING]), { usesAllTargets: true }],
         ["the active controller", "sole", zones([OWN, OWN])],
         ["another active controller", "elsewhere", zones([LEAVING])],
+        ["another controller beside one that is not recognised", "unknown", zones([LEAVING, "unknown"])],
         ["TLS termination", "unknown", zones(["unknown"]), { usesAllTargets: true }],
         ["no handshake", "dead", zones([], [])],
     ];

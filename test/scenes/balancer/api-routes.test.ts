@@ -228,6 +228,21 @@ const virtualIp: SceneCase[] = [
         },
     },
     {
+        title: "stays if a controller without keepalived refuses SSH for 20 s",
+        start: WITH_VIRTUAL_IP,
+        async play(scene) {
+            runKeepalived(scene, "c1");
+            const host = scene.sim.getHost("c3");
+            const onOutput = (text: string): void => {
+                if (!text.startsWith("c3: updated")) return;
+                host.refusesSsh = true;
+                scene.sim.world.disconnect(host);
+                scene.sim.world.clock.after(20, () => (host.refusesSsh = false));
+            };
+            assert.match(await scene.tryUp({ cp: "c2 c3" }, { onOutput }), UNCLAIMED);
+        },
+    },
+    {
         title: "stays under --target too, if no other controller has keepalived",
         start: WITH_VIRTUAL_IP,
         async play(scene) {

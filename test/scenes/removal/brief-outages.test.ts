@@ -1,9 +1,9 @@
 /** A node that is down for a few seconds is not broken, so it keeps the protection of a healthy one. */
 import assert from "node:assert/strict";
+import { makeNotReady, restartK0s } from "../../world/engine/brief-faults";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { isScript } from "../../world/engine/events";
+import { isCordon, isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
-import { RESOURCES } from "../../world/sim";
 
 const all = { defaults: "v1", drain: { timeout: 60 } } as const;
 const WORKERS = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, plane: { onDestroy: "reset" }, all } as const;
@@ -14,23 +14,6 @@ function addDatabase(scene: Scene, name: string) {
     return scene.apps.add({ name: "db", kind: "StatefulSet", on: [name], volume: "local" });
 }
 
-/** As while a CNI plugin restarts: k0s and the kubelet keep running. */
-function makeNotReady({ sim }: Scene, name: string, seconds: number): void {
-    const setReady = (status: string): void => {
-        const conditions = [{ type: "Ready", status, lastTransitionTime: sim.cluster.now() }];
-        sim.world.runAtomically(() =>
-            sim.cluster.store.update(RESOURCES.nodes, name, (node) => (node.status = { ...node.status, conditions })),
-        );
-    };
-    setReady("False");
-    sim.world.clock.after(seconds, () => setReady("True"));
-}
-
-function restartK0s({ sim }: Scene, name: string): void {
-    sim.getHost(name).stopService();
-    sim.world.clock.after(5, () => sim.getHost(name).startService());
-}
-
 const CONTROLLER_OUTAGES: Record<string, (scene: Scene) => void> = {
     "while k0s restarts": (scene) => restartK0s(scene, "c4"),
     "for longer than `timeouts.ready`": (scene) => makeNotReady(scene, "c4", 20),
@@ -38,6 +21,16 @@ const CONTROLLER_OUTAGES: Record<string, (scene: Scene) => void> = {
         makeNotReady(scene, "c4", 35);
         scene.sim.world.clock.after(34, () => scene.sim.getHost("c4").hangEtcd());
         scene.sim.world.clock.after(54, () => scene.sim.getHost("c4").hangEtcd(false));
+    },
+};
+
+const SHRINKS = { w1: [WORKERS, SHRUNK], c4: [CONTROLLERS, { cp: "c1 c2 c3" }] } as const;
+
+const SILENT_K0S: Record<string, (scene: Scene, name: string) => void> = {
+    "k0s restarts": (scene, name) => restartK0s(scene, name, 12),
+    "`k0s status` never responds": ({ sim }, name) => {
+        const daemon = sim.getHost(name).units.daemon ?? assert.fail();
+        daemon.isStatusAvailable = false;
     },
 };
 
@@ -107,14 +100,57 @@ describeScenes("a node that is briefly down", __filename, [
         },
     },
     {
-        title: "leaves as a broken node after a minute",
-        start: WORKERS,
+        title: 'leaves as a broken node after a minute, under "standard"',
+        start: { ...WORKERS, all: { ...all, drain: { protection: "standard" } } },
         async play(scene) {
             addDatabase(scene, "w1");
             makeNotReady(scene, "w1", 3600);
             await scene.up(SHRUNK);
             assert.equal(scene.log.filter((line) => line.includes("has only just become NotReady")).length, 1);
             assert.match(scene.warnings, /strands data.*data-db-0/);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    ...Object.entries(SILENT_K0S).flatMap(([outage, disturb]) =>
+        Object.entries(SHRINKS).map(([name, [start, shrunk]]): SceneCase => ({
+            title: `is drained before ${name} is erased, if ${outage}`,
+            start,
+            async play(scene) {
+                const web = scene.apps.add({
+                    name: "web",
+                    on: [name, name],
+                    readiness: "probe",
+                    tolerates: ["node-role.kubernetes.io/control-plane"],
+                    budget: { minAvailable: 1 },
+                });
+                disturb(scene, name);
+                await scene.up(shrunk);
+                assert.match(scene.log.join("\n"), /k0s does not respond, but Node .. is Ready/);
+                assert.deepEqual([scene.erased, web.minServing], [[name], 1]);
+                assert.doesNotMatch(scene.warnings, /without a drain/);
+            },
+        })),
+    ),
+    {
+        title: "is drained if k0s restarts after a run was killed before its drain",
+        start: WORKERS,
+        async play(scene) {
+            const web = scene.apps.add({ name: "web", on: ["w1", "w1"], budget: { minAvailable: 1 } });
+            scene.once(isCordon, scene.kill);
+            await scene.tryUp(SHRUNK);
+            restartK0s(scene, "w1", 20);
+            await scene.up(SHRUNK);
+            assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
+        },
+    },
+    {
+        title: "is erased with a warning about its pods once Kubernetes has noticed that k0s stays down",
+        start: WORKERS,
+        async play(scene) {
+            scene.apps.add({ name: "web", on: ["w1"] });
+            scene.sim.getHost("w1").stopService();
+            await scene.up(SHRUNK);
+            assert.match(scene.warnings, /w1 is erased without a drain, because its kubelet is down.*default\/web-/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },

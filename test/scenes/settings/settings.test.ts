@@ -116,6 +116,10 @@ describeScenes("changed k0s settings", __filename, [
             await scene.up({ cp: "c1 c2 c4" }, { programError: new Error("no deletes") });
             await editByHand(scene, TYPO, "1", ["c4"]);
             assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), /does not stay running/);
+            // Processes that have only just been restarted on the old controller do not excuse its successor.
+            for (const daemon of controllersOf(scene))
+                if (daemon.host.name === "c3") daemon.apiStartedAt = scene.sim.now;
+            assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), /does not stay running/);
             assert.deepEqual(scene.erased, []);
         },
     },
