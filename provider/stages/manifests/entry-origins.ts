@@ -1,13 +1,13 @@
 /** Reads and writes `ORIGINS_ANNOTATION`. Only the holder of the control plane's lock writes it. */
 import { isDeepStrictEqual } from "node:util";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
+import type { PlannedStack } from "../../decide/manifests/plan-handover";
 import { type EntryOrigin, without } from "../../decide/manifests/stack-facts";
 import { manifestsAmong, ORIGINS_ANNOTATION } from "../../model/machine/manifest-files";
 import { parseJsonObject } from "../../model/raw-object";
 import type { HostOperation, MemberHost, Operation } from "../operation";
 import { currentMarker } from "../record-operation";
 import { listPreviouslyDeclared } from "./read-manifests";
-import type { Survey } from "./survey-stacks";
 
 type Origins = Readonly<Record<string, EntryOrigin>>;
 
@@ -19,7 +19,7 @@ export async function readOrigins(operation: Operation, hosts: readonly MemberHo
 }
 
 /** Must precede any write, after which a file of an administrator looks like one of pulumi-mke. */
-export async function recordOrigins(operation: HostOperation, { stacks }: Survey): Promise<void> {
+export async function recordOrigins(operation: HostOperation, stacks: readonly PlannedStack[]): Promise<void> {
     const planned = stacks.flatMap(({ plan }) => Object.entries(plan.origins));
     const origins = { ...listBootstrapOrigins(operation), ...Object.fromEntries(planned) };
     if (Object.keys(origins).length > 0) await updateAnnotation(operation, (recorded) => ({ ...recorded, ...origins }));
@@ -36,14 +36,15 @@ function listBootstrapOrigins(operation: HostOperation): Origins {
 /** The last controller that drops an entry deletes its record. */
 export async function forgetDroppedEntries(
     operation: HostOperation,
-    { stacks, others, isIncomplete }: Survey,
+    stacks: readonly PlannedStack[],
+    otherHosts: readonly MemberHost[],
 ): Promise<void> {
-    const remaining = others.flatMap(({ host }) => listPreviouslyDeclared(host));
+    const remaining = otherHosts.flatMap(listPreviouslyDeclared);
     const ended = stacks
         .flatMap(({ plan }) => Object.entries(plan.fates))
         .filter(([name, fate]) => fate !== "declared" && !remaining.includes(name))
         .map(([name]) => name);
-    if (ended.length > 0 && !isIncomplete) await updateAnnotation(operation, (recorded) => without(recorded, ended));
+    if (ended.length > 0) await updateAnnotation(operation, (recorded) => without(recorded, ended));
 }
 
 async function readAnnotation({ cluster }: Operation): Promise<Origins> {

@@ -87,7 +87,7 @@ export const syncManifests = onlyIf(
             for (const change of [own, ...others])
                 for (const name of listWrites(change)) await survey.contents.read(change.files[name] ?? "");
             await operation.heldLock.assertHeld();
-            await recordOrigins(operation, survey);
+            await recordOrigins(operation, survey.stacks);
             await recordWrites(operation, own, isJoin, deadline);
             // The leader creates an object as soon as it has the file, so it comes last.
             const leader = survey.stacks.flatMap(({ facts }) => facts.others).find(({ isLeader }) => isLeader)?.address;
@@ -105,7 +105,8 @@ export const syncManifests = onlyIf(
             const entries = Object.entries(recordedFiles(operation)).filter(([path]) => !deletedPaths.includes(path));
             if (deletedPaths.length > 0)
                 await recordManagedFiles(operation, Object.fromEntries(entries), { deletedPaths }, deadline);
-            await forgetDroppedEntries(operation, survey);
+            const otherHosts = survey.others.map(({ host }) => host);
+            if (!survey.isIncomplete) await forgetDroppedEntries(operation, survey.stacks, otherHosts);
             return summaries.length === 0 ? nothingToDo("up to date") : summaries.join(", ");
         },
     ),
