@@ -50,6 +50,12 @@ export interface ConnectionArgs extends LoginArgs {
     /** Password for `sudo`, passed on standard input. Stored as a secret. Default: `sudo` must not require a password. */
     sudoPassword?: Input<string>;
     /**
+     * Set to `"command"` if the host's sshd forbids port forwarding. Each TCP connection from the host, such as one to etcd or
+     * the Kubernetes API, then runs over the standard input and output of a `bash` command, without `sudo`. Monitoring on the
+     * host may flag that command. It never applies to a bastion host. Default: SSH port forwarding.
+     */
+    tunnel?: Input<"command">;
+    /**
      * Use the OpenSSH configuration of the machine that runs Pulumi: HostName, User, Port, IdentityFile, IdentityAgent, ProxyJump,
      * ProxyCommand and known_hosts. `host` may then be an alias, and `user` and `port` default to what `ssh` would use.
      * The configuration is read for every connection and is not stored in state. Requires `ssh` and `ssh-keygen`. Default: `false`.

@@ -11,7 +11,18 @@ import { validateHostKey, validatePrivateKey } from "./ssh-key-validators";
 import { connectionShape } from "./open-ssh";
 import { KEY_PATH_HINT } from "./hints";
 import { validateSingleLine } from "./connection-validators";
-import { withSchema, type Fields, list, number, object, pattern, quote, type ReportProblem, text } from "./shape";
+import {
+    withSchema,
+    type Fields,
+    list,
+    number,
+    object,
+    oneOf,
+    pattern,
+    quote,
+    type ReportProblem,
+    text,
+} from "./shape";
 
 const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$/;
 
@@ -52,11 +63,20 @@ const sshFields: Fields = {
 
 const proxy = object(
     { host: { shape: host, required: "is required: the address of the bastion host" }, ...sshFields },
-    { proxy: "a proxy of a proxy is not supported", sudoPassword: "nothing runs as root on a bastion host" },
+    {
+        proxy: "a proxy of a proxy is not supported",
+        sudoPassword: "nothing runs as root on a bastion host",
+        tunnel: "no command runs on a bastion host, which must allow port forwarding",
+    },
 );
 
 export const connection = connectionShape(
-    { ...sshFields, proxy: { shape: proxy }, sudoPassword: { shape: text(validateSingleLine) } },
+    {
+        ...sshFields,
+        proxy: { shape: proxy },
+        sudoPassword: { shape: text(validateSingleLine) },
+        tunnel: { shape: oneOf("command") },
+    },
     {
         host: "must be omitted or equal the resource's host",
         address: "is not supported here; use the resource's host",

@@ -48,12 +48,16 @@ export interface Connection {
     readonly perDialTimeout: number;
     readonly proxy?: ProxyConnection;
     readonly sudoPassword?: string;
+    /** How TCP connections are opened from the host. Absent for SSH port forwarding. */
+    readonly tunnel?: "command";
 }
 
 /** A connection without `openSsh` always has a user and a port. */
 export type DirectConnection = Connection & { readonly user: string; readonly port: number };
 
-export type ProxyConnection = Omit<DirectConnection, "proxy" | "sudoPassword" | "openSsh"> & { readonly host: string };
+export type ProxyConnection = Omit<DirectConnection, "proxy" | "sudoPassword" | "openSsh" | "tunnel"> & {
+    readonly host: string;
+};
 
 /** A controller's address and SSH settings. */
 export interface ControllerAddress {
