@@ -28,6 +28,11 @@ const BUILT_IN_GROUPS: Readonly<Record<string, RegExp>> = {
     "storage.k8s.io": /^(csi|storageclasses|volumeatt)/,
 };
 
+/** The API servers' own addresses and allocations have no REST API. Even under `*.*`, they are never encrypted. */
+export function isNeverEncrypted(path: string): boolean {
+    return /^(masterleases|peerserverleases|ranges)\//.test(path);
+}
+
 /** A resource with a group is either built in, or a custom resource in its group's directory. */
 export function directoriesOf(pattern: string): string[] {
     const [plural = "", ...group] = pattern.split(".");

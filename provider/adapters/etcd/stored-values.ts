@@ -6,7 +6,7 @@ import type { KeyUse } from "../../model/settings/key-change";
 import type { HostView } from "../host";
 import { ENCRYPTION_PREFIX_BYTES, parseEncryptionKeyName, pickSecretSamples } from "../k0s/encryption";
 import { connectEtcd } from "./client";
-import { directoriesOf, resourceOf } from "./storage-paths";
+import { directoriesOf, isNeverEncrypted, resourceOf } from "./storage-paths";
 
 export interface EtcdLocation {
     readonly host: HostView;
@@ -26,6 +26,7 @@ export async function countKeyUses(
     const directories = patterns.some((pattern) => pattern.startsWith("*")) ? [""] : patterns.flatMap(directoriesOf);
     const uses = new Map<string, KeyUse>();
     for (const [path, value] of await readValues(location, [...new Set(directories)], Infinity, deadline)) {
+        if (isNeverEncrypted(path)) continue;
         const [resource, key] = [resourceOf(path), parseEncryptionKeyName(value, names)];
         const id = `${resource} ${key}`;
         uses.set(id, { resource, key, count: (uses.get(id)?.count ?? 0) + 1 });

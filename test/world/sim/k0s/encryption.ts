@@ -14,6 +14,11 @@ const PID_FILE = "/run/k0s/kube-apiserver.pid";
 /** A KMS provider with this in its file reaches a plugin that cannot decrypt. */
 export const BROKEN_KMS_SOCKET = "unix:///run/other-kms.sock";
 
+/** Kubernetes stores these in plain text, whatever its EncryptionConfiguration says. */
+const INTERNAL_VALUES = ["masterleases/10.0.0.1", "peerserverleases/apiserver-a", "ranges/servicenodeports"].map(
+    (path) => ({ key: Buffer.from(`/registry/${path}`), value: Buffer.from("k8s\0content") }),
+);
+
 const pathOf = ({ metadata }: KubeObject) => `/registry/secrets/${metadata.namespace ?? ""}/${metadata.name}`;
 
 /** The API server reads its file once, when it starts. */
@@ -53,12 +58,13 @@ export class SecretEncryption {
         return undefined;
     }
 
-    /** The Secrets as etcd has them, in its order. */
+    /** The API servers' own values and the Secrets as etcd has them, in its order. */
     listStored(): { readonly key: Buffer; readonly value: Buffer }[] {
-        return this.cluster.store.list(RESOURCES.secrets).map((secret) => {
+        const secrets = this.cluster.store.list(RESOURCES.secrets).map((secret) => {
             const { name = IDENTITY_PROVIDER } = this.keyByPath.get(pathOf(secret)) ?? {};
             const prefix = name === IDENTITY_PROVIDER ? "k8s\0" : `k8s:enc:${name.replace(":", ":v1:")}:`;
             return { key: Buffer.from(pathOf(secret)), value: Buffer.from(`${prefix}content`) };
         });
+        return [...INTERNAL_VALUES, ...secrets];
     }
 }
