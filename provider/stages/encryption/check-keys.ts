@@ -1,8 +1,10 @@
-/** Refuses an EncryptionConfiguration that would make stored objects unreadable (safety.md 39). */
+/** Refuses an EncryptionConfiguration that is invalid, or that would make stored objects unreadable (safety.md 39). */
 import { countKeyUses } from "../../adapters/etcd/stored-values";
+import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { readHostFileText } from "../../adapters/local/check-file";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
+import { shortList } from "../../basics/text";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { encryptionFileOf } from "../../decide/declared/config";
 import { recordedControllers } from "../../decide/identity/recorded-nodes";
@@ -15,6 +17,7 @@ import {
     warnOfUnknownFirstKeys,
     writesWithNewKey,
 } from "../../decide/settings/key-change";
+import { findKeyFileProblems, type KeyFileFlags, listUnknownProviders } from "../../decide/settings/key-file";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex } from "../../model/cluster";
 import type { EncryptionKeys } from "../../model/settings/encryption";
@@ -27,6 +30,7 @@ import {
     etcdPrefixOf,
     fingerprintKeys,
     type KeyFile,
+    keyFileFlagsOf,
     readKeyFile,
     readServerKeys,
     reloadsKeys,
@@ -66,6 +70,11 @@ export const checkEncryptionKeys = onlyIf(
                 ? await readServerKeys(operation, { name: nodeName, assumed: after }, deadline)
                 : undefined;
             if (!isEdited && own !== undefined && hasLoaded(own, after)) return nothingToDo(UNCHANGED);
+            // A new controller copies an unedited file from a server that has started with it, unless that server reloads.
+            if (next.path !== "" && (isEdited || isMember || reloadsKeys(config))) {
+                const flags = keyFileFlagsOf(planned.config ?? config, operation.inputs.k0sConfig);
+                refuseInvalidFile(operation, next.path, tryParseK0sYaml(next.text), flags);
+            }
             const before = current.text === undefined ? after : fingerprintKeys(current.text);
             const others = await readOtherServers(operation, before, deadline);
             const change = { path: next.path, before, after, own, others, etcdPrefix: etcdPrefixOf(config) };
@@ -102,6 +111,26 @@ async function readNextKeyFile(
     };
 }
 
+function refuseInvalidFile(operation: HostOperation, path: string, file: unknown, flags: KeyFileFlags): void {
+    const problems = findKeyFileProblems(file, flags);
+    if (problems.length > 0)
+        throw hostRefusal(operation, {
+            stage: STAGE,
+            what: `the API server could not start with ${path}`,
+            output: problems.join("\n"),
+            advice: [
+                "Correct the file in `files`, or on each controller if it was written or edited there.",
+                "`head -c 32 /dev/urandom | base64` prints a valid secret.",
+            ].join(" "),
+            topic: "k0s-settings",
+        });
+    const unknown = listUnknownProviders(file);
+    if (unknown.length > 0)
+        operation.log.warn(
+            `${path} has an unknown provider in ${shortList(unknown)}. Check its spelling: if the API server does not know it either, it cannot start`,
+        );
+}
+
 interface InspectedChange {
     readonly path: string;
     /** The keys in the file that the change replaces. */
@@ -124,10 +153,9 @@ async function refuseDroppedKeys(operation: HostOperation, change: InspectedChan
     const dropped = listDroppedKeys(after, servers, await countKeyUses(etcd, listKnownKeys(after, servers), deadline));
     if (dropped.length === 0) return;
     const uninspected = others.filter(({ isUninspected }) => isUninspected).map(({ name }) => name);
-    const subject = after.size === 0 ? `${path}, which is not a valid EncryptionConfiguration,` : path;
     throw hostRefusal(operation, {
         stage: STAGE,
-        what: `${path === "" ? "a k0s.yaml without encryption" : subject} would make stored objects unreadable`,
+        what: `${path === "" ? "a k0s.yaml without encryption" : path} would make stored objects unreadable`,
         output: dropped.join("\n"),
         advice: adviseOnDroppedKeys(dropped, uninspected),
         topic: "k0s-settings",

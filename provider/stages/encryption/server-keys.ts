@@ -1,14 +1,16 @@
 /** Reads the encryption keys that the controllers have on disk, and those that their API servers use. */
 import type { HostView } from "../../adapters/host";
 import { parseEncryptionKeys } from "../../adapters/k0s/encryption";
+import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { readRunningConfig } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
 import { sha256Hex } from "../../basics/hash";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { encryptionFileOf } from "../../decide/declared/config";
 import { findLoadedKeys } from "../../decide/settings/key-change";
+import { findKeyFileProblems, isUsableKey, type KeyFileFlags } from "../../decide/settings/key-file";
 import { objectAt, stringify } from "../../model/raw-object";
-import type { EncryptionKeys } from "../../model/settings/encryption";
+import type { EncryptionKey, EncryptionKeys } from "../../model/settings/encryption";
 import type { ServerKeys } from "../../model/settings/key-change";
 import { effectiveArg } from "../../model/settings/raw-args";
 import type { HostContext, HostOperation } from "../operation";
@@ -35,12 +37,12 @@ export async function readKeyFile(host: HostView, config: unknown, deadline: Dea
 }
 
 /** Hashes the key material, so that the result can be stored in the marker. */
-export function fingerprintKeys(text: string): EncryptionKeys {
+export function fingerprintKeys(text: string, includes = (_key: EncryptionKey): boolean => true): EncryptionKeys {
     const fileHash = sha256Hex(text);
     return new Map(
         [...parseEncryptionKeys(text)].map(([pattern, keys]) => [
             pattern,
-            keys.map(({ name, secret }) => ({
+            keys.filter(includes).map(({ name, secret }) => ({
                 name,
                 fileHash,
                 ...(secret !== undefined && { secret: sha256Hex(secret) }),
@@ -69,6 +71,13 @@ export async function readServerKeys(
     const onDisk = text === undefined ? assumed : fingerprintKeys(text);
     if (hostFacts.status.state !== "responding") return { name, onDisk, loaded: [] };
     if (path === "") return { name, onDisk, loaded: [onDisk] };
+    // A server that has rejected a reloaded file still runs with earlier keys.
+    if (
+        text !== undefined &&
+        reloadsKeys(config) &&
+        findKeyFileProblems(tryParseK0sYaml(text), keyFileFlagsOf(config)).length > 0
+    )
+        return { name, onDisk: fingerprintKeys(text, isUsableKey), loaded: undefined };
     const [modifiedAt, startedAt] = (await target.assets.statFiles([path, PID_FILE], deadline)).map(
         ({ kind, sizeAndMtime }) => (kind === "file" ? Number(sizeAndMtime?.split(" ")[1]) : undefined),
     );
@@ -82,6 +91,15 @@ export async function readServerKeys(
         record: hostFacts.marker?.loadedKeys,
     });
     return { name, onDisk, loaded, startedAt };
+}
+
+/** A flag counts if one of these k0s.yaml documents sets it. */
+export function keyFileFlagsOf(...configs: readonly unknown[]): KeyFileFlags {
+    return {
+        reloadsAutomatically: configs.some(reloadsKeys),
+        // The gate can be set in `spec.featureGates`, `extraArgs` or `rawArgs`.
+        enablesKmsV1: stringify(configs).includes("KMSv1"),
+    };
 }
 
 export function reloadsKeys(config: unknown): boolean {

@@ -3,6 +3,7 @@ import { RESOURCES } from "../../world/sim";
 import { helmChart } from "../../world/support/k0s-config";
 import { editConfig, editFile, editUnit } from "./manual-edits";
 import type { DriftRow } from "./row";
+import { keyFileWith } from "../../world/support/key-file";
 
 const KEYS = "/etc/k0s/keys.yaml";
 
@@ -41,10 +42,10 @@ export const VALUE_ROWS: readonly DriftRow[] = [
         outcome: "reported",
         roles: ["controller"],
         inputs: {
-            files: { [KEYS]: { content: "keys: [old]" } },
+            files: { [KEYS]: { content: keyFileWith("old", "identity") } },
             k0sConfig: { spec: { api: { extraArgs: { "encryption-provider-config": KEYS } } } },
         },
-        make: (host) => editFile(host, KEYS, () => "keys: [new, old]"),
+        make: (host) => editFile(host, KEYS, () => keyFileWith("new", "old", "identity")),
     },
     {
         change: "A flag of `installFlags` is edited",

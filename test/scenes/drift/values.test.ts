@@ -11,6 +11,7 @@ import { readConfig } from "../../world/sim/k0s/node-config";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import { editConfig, editFile, editUnit } from "./manual-edits";
+import { keyFileWith } from "../../world/support/key-file";
 
 const THREE = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1" } } as const;
 const MAX_AGE = "spec.api.extraArgs.audit-log-maxage";
@@ -170,14 +171,17 @@ describeScenes("declared values that differ on the host", __filename, [
                         api: { extraArgs: { "audit-log-maxage": age, "encryption-provider-config": keys } },
                         ...withCharts({ name: "db", $patch: "delete" }),
                     },
-                    { files: { [keys]: { content: "old" }, "/etc/motd": { content: age } } },
+                    { files: { [keys]: { content: keyFileWith("old", "identity") }, "/etc/motd": { content: age } } },
                 );
             await scene.up(programWith("30"));
-            editFile(c1, keys, () => "new, old");
+            editFile(c1, keys, () => keyFileWith("new", "old", "identity"));
             editConfig(c1, "spec.extensions.helm.charts.db", helmChart("db"));
             await scene.up(programWith("60"));
             assert.deepEqual([valueOn(scene, "c1", MAX_AGE), c1.files.text("/etc/motd")], ["60", "60"]);
-            assert.deepEqual([c1.files.text(keys), holdersOf(scene, "example/db")], ["new, old", ["c1"]]);
+            assert.deepEqual(
+                [c1.files.text(keys), holdersOf(scene, "example/db")],
+                [keyFileWith("new", "old", "identity"), ["c1"]],
+            );
             assert.equal(storedDrift(scene).length, 2);
         },
     },

@@ -6,6 +6,7 @@ import { after, afterEach, before, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { useShortLockRelease, captureLog, TestCluster } from "../../world/support/test-cluster";
 import { newRun } from "../../world/support/provider";
+import { keyFileWith } from "../../world/support/key-file";
 
 const KEY = "/etc/app/key";
 const BUNDLE = "/var/lib/k0s/images/bundle.tar";
@@ -91,7 +92,7 @@ describe("files of the program", function () {
     it("may be what k0sConfig names, for a user that k0s makes, in a join as in an update", async () => {
         world = await TestCluster.start([]);
         const given = (path: string): RawObject => ({
-            files: { [path]: { content: "kind: EncryptionConfiguration", mode: "0400", owner: "kube-apiserver" } },
+            files: { [path]: { content: keyFileWith("identity"), mode: "0400", owner: "kube-apiserver" } },
             k0sConfig: { spec: { api: { extraArgs: { "encryption-provider-config": path } } } },
         });
         const { files } = world.sim.getHost("c2");

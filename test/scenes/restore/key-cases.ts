@@ -4,19 +4,15 @@ import { StatusError } from "../../world/sim/servers/api-request";
 import { differences } from "../../world/engine/convergence";
 import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import type { Recovery, RestoreCase } from "./recovery";
+import { keyFileWith, SECRET_PREFIX } from "../../world/support/key-file";
 
 const KEY = "/etc/k0s/encryption.yaml";
 const REINSTALLED = { hosts: ["c1", "c2"], on: "c1" };
 
-function configuration(...names: string[]): string {
-    const keys = names.map((name) => ({ name, secret: `secret of ${name}` }));
-    return JSON.stringify({ resources: [{ resources: ["secrets"], providers: [{ aescbc: { keys } }] }] });
-}
-
 function withKeys(...names: string[]): Pick<BootstrapUpOptions, "k0sConfig" | "files"> {
     return {
         k0sConfig: { spec: { api: { extraArgs: { "encryption-provider-config": KEY } } } },
-        files: { [KEY]: { content: configuration(...names), owner: "kube-apiserver" } },
+        files: { [KEY]: { content: keyFileWith(...names), owner: "kube-apiserver" } },
     };
 }
 
@@ -62,13 +58,13 @@ export const KEY_CASES: readonly RestoreCase[] = [
             const up = (...keys: string[]): Promise<string> => site.tryUp(["c2", "c1"], withKeys(...keys));
             const lacking = await up("new");
             assert.match(lacking, /secrets: it lacks aescbc:old/);
-            assert.doesNotMatch(lacking, /secret of/);
+            assert.doesNotMatch(lacking, new RegExp(SECRET_PREFIX));
             const keysOn = (name: string): string | undefined => sim.getHost(name).files.text(KEY);
-            assert.deepEqual([keysOn("c1"), keysOn("c2")], [configuration("old"), undefined]);
+            assert.deepEqual([keysOn("c1"), keysOn("c2")], [keyFileWith("old"), undefined]);
 
             assert.equal(await up("old", "new"), "");
             assert.deepEqual(differences(sim, ["c1", "c2"]), []);
-            assert.equal(keysOn("c1"), configuration("old", "new"));
+            assert.equal(keysOn("c1"), keyFileWith("old", "new"));
         },
     },
     {

@@ -12,25 +12,40 @@ const ONE = { cp: "c1", pools: { pool: "w1" }, plain: true } as const;
 const THREE = { ...ONE, cp: "c1 c2 c3" } as const;
 const FILE = "/etc/k0s/encryption.yaml";
 
-const aes = (name: string, secret = `secret-of-${name}`) => ({ aescbc: { keys: [{ name, secret }] } });
+/** Each secret begins with `secretOf`. */
+const aes = (name: string, secret = `secretOf${Buffer.alloc(18, name).toString("base64")}`) => ({
+    aescbc: { keys: [{ name, secret }] },
+});
 const kms = (endpoint: string) => ({ kms: { apiVersion: "v2", name: "cloud", endpoint } });
 const [PLAIN, KEY1, KEY2] = [{ identity: {} }, aes("key1"), aes("key2")];
 const [KMS, OTHER_KMS] = [kms("unix:///run/kms.sock"), kms(BROKEN_KMS_SOCKET)];
-const fileWith = (providers: readonly object[]) =>
-    JSON.stringify({ kind: "EncryptionConfiguration", resources: [{ resources: ["secrets"], providers }] });
+const fileWith = (providers: readonly object[], resource = "secrets") =>
+    JSON.stringify({
+        apiVersion: "apiserver.config.k8s.io/v1",
+        kind: "EncryptionConfiguration",
+        resources: [{ resources: [resource], providers }],
+    });
+/** These edits restart nothing. */
+const RELOADING = { trigger: "fixed", args: { "encryption-provider-config-automatic-reload": "true" } };
+const SHORT_KEY = aes("key2", "secretOf");
 
 interface Options {
     /** By default, each list of providers restarts k0s. */
     readonly trigger?: unknown;
     readonly path?: string;
     readonly args?: object;
+    readonly resource?: string;
 }
 
-function withKeys(providers: readonly object[], { trigger = providers, path = FILE, args }: Options = {}) {
+function withKeys(providers: readonly object[], { trigger = providers, path = FILE, args, resource }: Options = {}) {
     const version = Buffer.from(JSON.stringify(trigger)).reduce((sum, byte) => (sum * 31 + byte) % 99991, 0);
     return withSpec(
         { api: { extraArgs: { "encryption-provider-config": path, ...args } } },
-        { files: { [path]: { content: fileWith(providers) } }, restartTriggers: [`${version}`], preview: "live" },
+        {
+            files: { [path]: { content: fileWith(providers, resource) } },
+            restartTriggers: [`${version}`],
+            preview: "live",
+        },
     );
 }
 
@@ -64,7 +79,7 @@ async function assertRefused(scene: Scene, program: Parameters<Scene["tryUp"]>[0
     assert.match(await scene.preview(program), reason);
     const errors = await scene.tryUp(program);
     assert.match(errors, reason);
-    assert.doesNotMatch(errors + scene.log.join("\n") + markerText(scene.sim.getHost("c1")), /secret-of/);
+    assert.doesNotMatch(errors + scene.log.join("\n") + markerText(scene.sim.getHost("c1")), /secretOf/);
     assert.deepEqual(stateOf(), before);
 }
 
@@ -94,6 +109,62 @@ describeScenes("a change of the encryption keys", __filename, [
         },
     },
     {
+        title: "identity can go under a wildcard once the objects are rewritten, although etcd keeps internal values in plain text",
+        start: ONE,
+        async play(scene) {
+            const all = { resource: "*.*" };
+            writeSecret(scene, "db");
+            await scene.up(withKeys([KEY1, PLAIN], all));
+            await assertRefused(scene, withKeys([KEY1], all), /secrets: identity is dropped/);
+            rewriteSecrets(scene);
+            await scene.up(withKeys([KEY1], all));
+            assertReadable(scene);
+        },
+    },
+    {
+        title: "a key that Kubernetes rejects reaches no controller, although no restart would reveal it",
+        start: THREE,
+        async play(scene) {
+            await scene.up(withKeys([KEY1, PLAIN], RELOADING));
+            const reason =
+                /could not start with \S+encryption.yaml[^]*providers\[1].aescbc.keys\[0].secret .* but has 6/;
+            await assertRefused(scene, withKeys([KEY1, SHORT_KEY, PLAIN], RELOADING), reason);
+            await scene.up(withKeys([KEY1, KEY2, PLAIN], RELOADING));
+            assert.deepEqual(new Set(filesOf(scene)), new Set([fileWith([KEY1, KEY2, PLAIN])]));
+            await scene.up(withKeys([KEY1, KEY2, PLAIN, { aesgmc: {} }], RELOADING));
+            assert.match(scene.warnings, /unknown provider in resources\[0].providers\[3]/);
+        },
+    },
+    {
+        title: "an invalid file that a server could not reload stops a restart and a join, until it is corrected on the host",
+        start: ONE,
+        async play(scene) {
+            const program = withKeys([KEY1, PLAIN], RELOADING);
+            await scene.up(program);
+            scene.sim.getHost("c1").files.write(FILE, fileWith([SHORT_KEY, KEY1, PLAIN]), 0o600);
+            await scene.wait(180);
+            await assertRefused(scene, withKeys([KEY1, PLAIN], { ...RELOADING, trigger: "again" }), /could not start/);
+            const inherited = { ...program, cp: "c1 c4", per: { c4: { files: {}, k0sConfig: {} } } };
+            await assertRefused(scene, inherited, /could not start/);
+            scene.sim.getHost("c1").files.write(FILE, fileWith([KEY1, PLAIN]), 0o600);
+            await scene.up(withKeys([KEY1, PLAIN], { ...RELOADING, trigger: "again" }));
+            await scene.up(inherited);
+            assert.equal(scene.sim.getHost("c4").files.text(FILE), fileWith([KEY1, PLAIN]));
+        },
+    },
+    {
+        title: "a first key that the server has rejected does not count as used, so the program can correct its secret",
+        start: ONE,
+        async play(scene) {
+            await scene.up(withKeys([KEY1, PLAIN], RELOADING));
+            scene.sim.getHost("c1").files.write(FILE, fileWith([SHORT_KEY, KEY1, PLAIN]), 0o600);
+            await scene.wait(180);
+            await assertRefused(scene, withKeys([KEY2, PLAIN], RELOADING), /key1 is dropped/);
+            await scene.up(withKeys([KEY2, KEY1, PLAIN], RELOADING));
+            assert.deepEqual(filesOf(scene), [fileWith([KEY2, KEY1, PLAIN])]);
+        },
+    },
+    {
         title: "enabling encryption in one edit passes with a warning, but not without identity",
         start: THREE,
         async play(scene) {
@@ -114,7 +185,7 @@ describeScenes("a change of the encryption keys", __filename, [
             await encryptWith(scene, [KEY1]);
             const dropped = /secrets: aescbc:key1 is dropped, but is used by \d+ stored values?, c\d for its writes/;
             await assertRefused(scene, withKeys([KEY2]), dropped);
-            await assertRefused(scene, withKeys([aes("key1", "secret-of-another")]), /key1 gets another secret/);
+            await assertRefused(scene, withKeys([aes("key1", "secretOf".repeat(4))]), /key1 gets another secret/);
             await assertRefused(scene, withKeys([KEY2], { path: "/etc/k0s/other.yaml" }), dropped);
             await scene.up(withKeys([KEY2, KEY1]));
             await assertRefused(scene, withKeys([KEY2]), /key1 is dropped, but is used by \d+ stored values?\n/);

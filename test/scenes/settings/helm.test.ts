@@ -7,6 +7,7 @@ import { Manifests } from "../../world/sim/k0s/manifests";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
+import { keyFileWith } from "../../world/support/key-file";
 
 const THREE = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1" } } as const;
 const ONE = { ...THREE, cp: "c1" };
@@ -203,7 +204,7 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
         start: ONE,
         async play(scene) {
             const api = { extraArgs: { "encryption-provider-config": "/etc/k0s/key.yaml" } };
-            const files = { "/etc/k0s/key.yaml": { content: "{}", mode: "0644" } };
+            const files = { "/etc/k0s/key.yaml": { content: keyFileWith("identity"), mode: "0644" } };
             for (const outcome of [/encryption-provider-config stays/, /were restored/]) {
                 assert.match(await scene.tryUp(withSpec({ api, ...TYPO }, { files })), outcome);
                 assert.deepEqual([holdersOf(scene, "key.yaml"), holdersOf(scene, "no-such")], [["c1"], []]);

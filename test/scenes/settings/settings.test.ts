@@ -21,6 +21,7 @@ import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { keyFileWith } from "../../world/support/key-file";
 
 const ALL = ["c1", "c2", "c3"];
 const THREE = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1 w2" } } as const;
@@ -236,7 +237,7 @@ describeScenes("changed k0s settings", __filename, [
                 await scene.tryUp(
                     withSpec(spec, {
                         installFlags: ["--no-taints"],
-                        files: { "/etc/k0s/key.yaml": { content: "{}", mode: "0644" } },
+                        files: { "/etc/k0s/key.yaml": { content: keyFileWith("identity"), mode: "0644" } },
                     }),
                 ),
                 /the cluster works again/,

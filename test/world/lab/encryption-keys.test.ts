@@ -73,14 +73,15 @@ describeOnOwnLab("encryption at rest", { controllers: CONTROLLERS }, (lab) => {
         assert.match(error, /key1 is dropped, but is used by \d+ stored values, c\d for its writes/);
     });
 
+    it("refuses a key of the wrong size", async () => {
+        assert.match(await lab().failingUp(withKeys(3, [KEY1, aes("short", 5)])), /secret must have .* but has 5/);
+    });
+
     it("restores the old file if the API server rejects the new one", async () => {
-        const error = await lab().failingUp(withKeys(3, [KEY1, aes("short", 5)]));
-        assert.match(
-            error,
-            /kube-apiserver does not stay up.*secret is not of the expected length.*k0s runs with them/,
-        );
+        const error = await lab().failingUp(withKeys(3, [KEY1, { misspelt: {} }]));
+        assert.match(error, /kube-apiserver does not stay up.*unknown field.*k0s runs with them/);
         for (const machine of CONTROLLERS)
-            assert.doesNotMatch(await runOn(machine, `cat ${ENCRYPTION_CONFIG}`), /short/);
+            assert.doesNotMatch(await runOn(machine, `cat ${ENCRYPTION_CONFIG}`), /misspelt/);
     });
 
     it("rotates the key", async () => {
