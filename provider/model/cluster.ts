@@ -45,6 +45,8 @@ export interface ClusterFacts {
      * Node's `pulumi-mke/api-server` annotation.
      */
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
+    /** The running workers whose API server could not be read, for a reason that may pass in a moment. */
+    readonly unreadWorkers?: readonly string[];
     /**
      * For each Node that is a minor version behind the controllers, by Node name: the API servers in its worker
      * ConfigMap. The list is "frozen": only controllers of the same minor version update that ConfigMap, so new

@@ -2,6 +2,7 @@
  * A broken node keeps only the protection of its volumes (safety.md 38), and gets few checks after a change. So a node whose k0s
  * runs, or ran a moment ago, gets time to recover before it counts as broken.
  */
+import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { lastHeartbeatOf } from "../../model/membership/heartbeats";
@@ -16,6 +17,7 @@ import {
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, isHealthy, k0sUnitOf } from "../identity/scenario";
 import type { Plan } from "../tasks/facts";
+import { GLITCH_MS } from "./glitches";
 
 /** More than the default of `--node-monitor-grace-period`, after which the Node of a stopped kubelet is NotReady. */
 const NODE_MONITOR_SECONDS = 70;
@@ -50,6 +52,13 @@ export function awaitResponsiveK0s({ host, node }: ObservedNode): Wait | undefin
     if (host === undefined || node?.ready !== true || isHealthy(host) || wasK0sStopped(host)) return undefined;
     const briefOutage = `k0s does not respond, but Node ${node.name} is Ready`;
     return { shouldRecheck: true, recheckSeconds: NODE_MONITOR_SECONDS, briefOutage };
+}
+
+/** The fields that make a controller's removal wait before it trusts a Node's annotation, which may be outdated. */
+export function awaitUnreadWorkers({ unreadWorkers = [] }: ClusterFacts): Wait | undefined {
+    if (unreadWorkers.length === 0) return undefined;
+    const briefOutage = `the API address on ${shortList(unreadWorkers)} cannot be read, and is otherwise taken from the Node annotation`;
+    return { shouldRecheck: true, recheckSeconds: GLITCH_MS / 1000, briefOutage };
 }
 
 /** True if k0s is not installed, or an interrupted operation has disabled it. The marker records that operation. */

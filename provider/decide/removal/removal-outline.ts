@@ -6,7 +6,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { hasHeartbeat } from "../dead-nodes/liveness";
-import { awaitBriefOutage, awaitResponsiveK0s, wasK0sStopped } from "../health/brief-outage";
+import { awaitBriefOutage, awaitResponsiveK0s, awaitUnreadWorkers, wasK0sStopped } from "../health/brief-outage";
 import { hasPassedIrreversibleStep, isActiveMember } from "./finish-removal";
 import { membershipProtocolOf } from "../etcd/membership-protocol";
 import type { VerdictReport } from "../etcd/etcd-verdict";
@@ -56,7 +56,8 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
         (mayRunKubelet ? awaitResponsiveK0s({ host, node }) : undefined) ??
         (hasPassedIrreversibleStep(host, membership)
             ? undefined
-            : awaitBriefOutage({ host, node, member }, situation.cluster));
+            : awaitBriefOutage({ host, node, member }, situation.cluster)) ??
+        (member?.health === "healthy" ? awaitUnreadWorkers(situation.cluster) : undefined);
     const isNodeRetained = node !== undefined && !steps.deleteNode;
     const nodeReusingAddress = findNodeReusingAddress(situation);
 

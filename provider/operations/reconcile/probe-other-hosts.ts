@@ -1,6 +1,7 @@
 /** Probes the hosts of other nodes, for facts that a controller's operation cannot get from the cluster. */
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
+import type { MkeError } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { bestEffort } from "../../basics/best-effort";
 import { Queue } from "../../basics/queue";
@@ -94,19 +95,28 @@ export async function withWorkerApiServers(
     const queue = new Queue(WORKER_PROBE_LIMITS.concurrency);
     const workerServers: Record<string, WorkerServer> = {};
     const failedNodeNames: string[] = [];
+    const { clusterId } = cluster.helperController;
+    // A later read would not help with a worker that this run is changing, or that rejects the login.
+    const notAwaited = new Set(run.departures(clusterId).inFlightNodeNames);
     const probes = cluster.nodes.map(async (node) => {
-        const state = run.outputs.findStoredWorker(cluster.helperController.clusterId, node);
-        if (state === undefined || !hasHeartbeat(node, cluster)) return;
+        const state = run.outputs.findStoredWorker(clusterId, node);
+        if (state === undefined || !(node.ready || hasHeartbeat(node, cluster))) return;
+        const onFailure = (error: MkeError): void => {
+            if (!error.retryable) notAwaited.add(node.name);
+        };
         const server = await queue.run(() =>
-            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs))),
+            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs)), onFailure),
         );
         if (server === undefined) failedNodeNames.push(node.name);
         else workerServers[node.name] = server;
     });
     await Promise.all(probes);
-    if (failedNodeNames.length > 0)
-        log.line(`could not read the API address on ${shortList(failedNodeNames)}; using the Node annotation`);
-    return { ...cluster, workerServers };
+    const unreadWorkers = failedNodeNames.filter((name) => !notAwaited.has(name)).sort();
+    // The plan reports the workers that it waits for.
+    const skipped = failedNodeNames.filter((name) => notAwaited.has(name));
+    if (skipped.length > 0)
+        log.line(`could not read the API address on ${shortList(skipped)}; using the Node annotation`);
+    return { ...cluster, workerServers, unreadWorkers };
 }
 
 async function readWorkerApiServer(state: NodeOutputs, deadline: Deadline): Promise<WorkerServer | undefined> {

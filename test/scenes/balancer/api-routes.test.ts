@@ -229,7 +229,7 @@ const virtualIp: SceneCase[] = [
     },
     {
         title: "stays if a controller without keepalived refuses SSH for 20 s",
-        start: WITH_VIRTUAL_IP,
+        start: { ...WITH_VIRTUAL_IP, all: { timeouts: { connect: 5, api: 70 } } },
         async play(scene) {
             runKeepalived(scene, "c1");
             const host = scene.sim.getHost("c3");

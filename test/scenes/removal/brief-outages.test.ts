@@ -138,6 +138,7 @@ describeScenes("a node that is briefly down", __filename, [
             const web = scene.apps.add({ name: "web", on: ["w1", "w1"], budget: { minAvailable: 1 } });
             scene.once(isCordon, scene.kill);
             await scene.tryUp(SHRUNK);
+            await scene.wait();
             restartK0s(scene, "w1", 20);
             await scene.up(SHRUNK);
             assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);

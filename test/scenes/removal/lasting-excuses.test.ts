@@ -1,12 +1,14 @@
 /** A fault of the old node excuses the same fault elsewhere only if it lasts. */
 import assert from "node:assert/strict";
-import { blockPort, makeUnready } from "../../world/engine/brief-faults";
+import { API_SERVER_ANNOTATION } from "../../../provider/decide/host/names";
+import { blockPort, makeUnready, restartK0s } from "../../world/engine/brief-faults";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { isCommandStart } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
-import type { App } from "../../world/sim";
+import { type App, RESOURCES } from "../../world/sim";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1" }, all: { timeouts: { ready: 180 } } } as const;
+const THROUGH_C2 = { defaults: "v1", cluster: { controllers: ["10.93.0.12"] } } as const;
 const REPLACED = { pools: { pool: "w2" } };
 
 /** Adds a DaemonSet that works on w1, and cannot start on w2. */
@@ -88,6 +90,23 @@ describeScenes("a fault of the old node", __filename, [
             scene.once(isCommandStart("echo patch"), () => scene.sim.getHost("w1").missingImages.add("agent"));
             const maintenance = { id: "patch", commands: ["echo patch"], reboot: "always" } as const;
             assert.match(await scene.tryUp({ per: { w1: { maintenance } } }), /agent/);
+        },
+    },
+    {
+        title: "does not let an outdated annotation hide that a restarting worker depends on a controller",
+        // The worker's inputs do not change, so only the controller's removal reads its host.
+        start: { ...start, cp: "c1 c2 c3", balancer: "none", plain: true, per: { w1: THROUGH_C2 } },
+        async play(scene) {
+            const { sim } = scene;
+            const annotations = { [API_SERVER_ANNOTATION]: `https://${sim.getHost("c2").address}:6443` };
+            sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) =>
+                Object.assign(metadata.annotations ?? {}, annotations),
+            );
+            restartK0s(scene, "w1", 20);
+            await scene.tryUp({ cp: "c2 c3" });
+            assert.match(scene.log.join("\n"), /the API address on w1 cannot be read/);
+            await scene.wait();
+            assert.deepEqual(scene.usable, ["w1"]);
         },
     },
     {
