@@ -36,7 +36,8 @@ async function minutesAtCordons(scene: Scene, edit: Partial<SceneProgram>): Prom
 describeScenes("the load balancer of a Service", __filename, [
     ...[1, 2].map((maxUnavailable) => ({
         title: `keeps the last old worker until a new one has been Ready for three minutes, with maxUnavailable ${maxUnavailable}`,
-        start: { ...start, args: { pool: { maxUnavailable } } },
+        // The hook separates a drain's turn from its cordon.
+        start: { ...start, args: { pool: { maxUnavailable, hooks: { beforeRemove: ["sleep 10"] } } } },
         async play(scene: Scene) {
             await scene.wait(200);
             addService(scene, "ingress");
