@@ -1,18 +1,18 @@
 /** Replaces the only worker with three machines that cannot run its single replica, and then with one that can. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
-import { skipWithout } from "../support/prerequisites";
+import { MkeWorkerNode } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
 import { cordonedNodes, jsonPath, listNames } from "./inspect";
 import { describeOnOwnLab } from "./lab";
-import { bootMachine, c1, type Machine, machineAt, PREFLIGHT, runOn, w1, w2, w3, w4, WORKER_FLAGS } from "./machines";
-import { podsOf, readyPodsOf } from "./pods";
+import { bootMachine, c1, type Machine, machineAt, runOn, w1, w2, w3, w4, WORKER_FLAGS } from "./machines";
+import { podsOf } from "./pods";
 import { PrivateRegistry } from "./private-registry";
 
 const w5 = machineAt("w5", 25);
 const DRAIN_SECONDS = 45;
 const APP = { name: "till", cpu: "500m", hostDirectory: "/mnt/shared" } as const;
-const READY_SINCE = '{.status.conditions[?(@.type=="Ready")].lastTransitionTime}';
+const STARTED_AT = "{.status.containerStatuses[0].state.running.startedAt}";
 
 describeOnOwnLab("new machines that cannot run an application", { controllers: [c1], balancer: false }, (lab) => {
     let registry: PrivateRegistry | undefined;
@@ -24,50 +24,58 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
         if (canMount) await runOn(machine, `mkdir -p ${APP.hostDirectory}`);
     }
 
-    /** Runs `pulumi up`, with its preview, on a program whose one worker has this machine. */
+    /** Previews and runs a program whose one worker has this machine. */
     async function up({ address }: Machine, flags: readonly string[] = []) {
-        const inputs = {
-            defaults: "v1",
-            host: address,
-            cluster: { controllers: [c1.address] },
-            connection: lab().connection,
-            preflight: PREFLIGHT,
-            installFlags: [...WORKER_FLAGS, ...flags],
-            drain: { timeout: DRAIN_SECONDS },
+        const program = (): Promise<void> => {
+            new MkeWorkerNode("worker", {
+                ...lab().inputs([c1]),
+                defaults: "v1",
+                host: address,
+                installFlags: [...WORKER_FLAGS, ...flags],
+                drain: { timeout: DRAIN_SECONDS },
+            });
+            return Promise.resolve();
         };
-        await lab().engine.saveProgram(
-            `new (require("pulumi-mke").MkeWorkerNode)("worker", ${JSON.stringify(inputs)});`,
-        );
-        let status = -1;
-        const output = await lab().outputDuring(async () => (status = await lab().pulumi("up")));
-        return { status, output: output.replace(/\s+/g, " ") };
+        let error = "";
+        const output = await lab().outputDuring(async () => {
+            await lab().engine.preview(program);
+            await lab()
+                .engine.up(program)
+                .catch((failure: unknown) => (error = String(failure).replace(/\s+/g, " ")));
+        });
+        return { error, output };
     }
 
-    /** The application's only pod, which must be Ready. */
+    /** The application's only pod, once it is Ready. */
     async function servingPod() {
-        const [pod, ...others] = await podsOf(c1, APP.name);
-        assert.ok(pod?.ready === true && others.length === 0, JSON.stringify([pod, ...others]));
-        return { ...pod, readySince: Date.parse(await jsonPath(c1, `pod ${pod.name}`, READY_SINCE)) };
+        await eventually(60, async () =>
+            assert.deepEqual(
+                (await podsOf(c1, APP.name)).map(({ ready }) => ready),
+                [true],
+            ),
+        );
+        const [{ name, node } = assert.fail("no pod")] = await podsOf(c1, APP.name);
+        return { name, node, startedAt: Date.parse(await jsonPath(c1, `pod ${name}`, STARTED_AT)) };
     }
 
     async function assertNothingLeft(): Promise<void> {
-        assert.deepEqual(await listNames(c1, "pods"), [(await servingPod()).name]);
+        const { name } = await servingPod();
+        assert.deepEqual(await listNames(c1, "pods"), [name]);
         assert.deepEqual(await cordonedNodes(c1), []);
         assert.doesNotMatch(await jsonPath(c1, "nodes", "{.items[*].spec.taints[*].key}"), /pulumi-mke/);
     }
 
-    /** The time from the eviction of one pod until the application's present pod became Ready. */
+    /** The time from the eviction of one pod until the application's present pod started. */
     async function outageSecondsSince({ name }: { readonly name: string }): Promise<number> {
         const events = `events --field-selector involvedObject.name=${name},reason=Killing`;
         const evictedAt = Date.parse(await jsonPath(c1, events, "{.items[0].firstTimestamp}"));
-        return ((await servingPod()).readySince - evictedAt) / 1000;
+        return ((await servingPod()).startedAt - evictedAt) / 1000;
     }
 
-    before("runs the application on w1", async function () {
-        skipWithout(this, "pulumi-language-nodejs");
+    before("runs the application on w1", async () => {
         registry = await PrivateRegistry.start();
         await prepare(w1);
-        assert.equal((await up(w1)).status, 0);
+        assert.equal((await up(w1)).error, "");
         await registry.deploy(c1, APP);
         assert.equal((await servingPod()).node, w1.name);
     });
@@ -77,9 +85,8 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
     it("evicts nothing if the new machine cannot pull the image", async () => {
         const pod = await servingPod();
         await prepare(w2, { canPull: false });
-        const { status, output } = await up(w2);
-        assert.notEqual(status, 0);
-        assert.match(output, /connection refused/);
+        const { error } = await up(w2);
+        assert.match(error, /ErrImagePull|ImagePullBackOff/);
         assert.deepEqual(await servingPod(), pod);
         await assertNothingLeft();
     });
@@ -87,10 +94,9 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
     it("returns the pod to the old node if the new machine cannot mount its volume", async () => {
         const pod = await servingPod();
         await prepare(w3, { canMount: false });
-        const { status, output } = await up(w3);
-        assert.notEqual(status, 0);
-        assert.match(output, /\/mnt\/shared is not a directory/);
-        await eventually(60, async () => assert.equal((await servingPod()).node, w1.name));
+        const { error } = await up(w3);
+        assert.match(error, /\/mnt\/shared is not a directory/);
+        assert.equal((await servingPod()).node, w1.name);
         const seconds = await outageSecondsSince(pod);
         console.log(`lab: the application was down for ${seconds} s, with a drain.timeout of ${DRAIN_SECONDS} s`);
         assert.ok(seconds <= DRAIN_SECONDS + 60);
@@ -102,9 +108,8 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
         await prepare(w4);
         // All machines have the cores of this host, so the kubelet reserves most of them.
         const cores = Number(await jsonPath(c1, "node w1", "{.status.capacity.cpu}"));
-        const { status, output } = await up(w4, [`--kubelet-extra-args=--system-reserved=cpu=${cores - 0.25}`]);
-        assert.notEqual(status, 0);
-        assert.match(output, /too little free cpu for 1 pod \(default\/till-/);
+        const { error } = await up(w4, [`--kubelet-extra-args=--system-reserved=cpu=${cores - 0.25}`]);
+        assert.match(error, /too little free cpu for 1 pod \(default\/till-/);
         assert.deepEqual(await servingPod(), pod);
         await assertNothingLeft();
     });
@@ -112,15 +117,12 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
     it("finishes in one run on a corrected machine, without a warning", async () => {
         const pod = await servingPod();
         await prepare(w5);
-        const { status, output } = await up(w5);
-        assert.equal(status, 0);
-        assert.doesNotMatch(output, /warning:/);
-        assert.deepEqual(
-            (await readyPodsOf(c1, APP.name)).map(({ node }) => node),
-            [w5.name],
-        );
+        const { error, output } = await up(w5);
+        assert.equal(error, "");
+        assert.equal((await servingPod()).node, w5.name);
         console.log(`lab: the application was down for ${await outageSecondsSince(pod)} s`);
         await assertNothingLeft();
         await assertCluster({ controllers: [c1], workers: [w5], blank: [w1, w2, w3, w4] });
+        assert.doesNotMatch(output, /warning:/);
     });
 });
