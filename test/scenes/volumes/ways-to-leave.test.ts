@@ -161,11 +161,9 @@ const WAYS: Record<string, Way> = {
     "a rebuild under TopoLVM": { app: { volume: "topolvm" }, leave: rebuild, outcomes: KEPT },
     "the replacement of a NotReady node": {
         leave: (scene) => stopK0s(scene).then(() => scene.tryUp(REPLACED)),
-        outcomes: ["moved", "given up"],
     },
     "destroy --target of a NotReady node": {
         leave: (scene) => stopK0s(scene).then(() => scene.destroy(TARGET)),
-        outcomes: ["moved", "given up"],
     },
     "the permitted removal of a dead machine": {
         async leave(scene) {
