@@ -42,7 +42,7 @@ export interface K0sArgs {
 export interface DrainArgs {
     /**
      * What stops the removal of a healthy node. `strict` (recommended): a lost volume, or a workload that does not recover,
-     * except for anti-affine replicas that outnumber the remaining nodes.
+     * except for anti-affine replicas that outnumber the remaining nodes. A local volume also keeps a broken node whose host is reachable.
      * `standard`: the same in a replacement, with exceptions; a shrink mostly warns. `none`: nothing, so data may be erased with only a
      * warning. Default `standard`, or `strict` with `defaults: "v1"`.
      */
