@@ -65,6 +65,11 @@ export interface ConnectionArgs extends LoginArgs {
 
 /** Command-line options for `ssh`. Paths may start with `~/`; relative paths start at the Pulumi program's directory. */
 export interface OpenSshArgs {
+    /**
+     * Log in with the local `ssh` instead of the built-in client, for example to use certificates. Requires OpenSSH 8.5 or later on
+     * Linux or macOS. Cannot be combined with `password`. Changing it restarts nothing. Default: `false`.
+     */
+    client?: Input<boolean>;
     /** Configuration file (`ssh -F`). Must not contain shell metacharacters. Default: `~/.ssh/config` and the system-wide file. */
     configFile?: Input<string>;
     /** Path of a private key (`ssh -i`), tried before the configured keys. Only the path is stored in state. */

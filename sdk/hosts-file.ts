@@ -24,9 +24,16 @@ export interface HostsFromFileOptions {
     readonly strict?: boolean;
     /**
      * Connect through the local OpenSSH configuration: sets `connection.openSsh` for every host that has neither a bastion nor
-     * OpenSSH settings of its own. A relative `configFile` is resolved against the hosts file's directory. Default `false`.
+     * OpenSSH settings of its own. `client` also applies to hosts whose own settings do not specify it. A relative `configFile`
+     * is resolved against the hosts file's directory. Default `false`.
      */
-    readonly openSsh?: boolean | { readonly configFile?: string; readonly options?: Readonly<Record<string, string>> };
+    readonly openSsh?:
+        | boolean
+        | {
+              readonly client?: boolean;
+              readonly configFile?: string;
+              readonly options?: Readonly<Record<string, string>>;
+          };
     /**
      * Addresses of existing controllers to add to `cluster.controllers`, for a file that lists only new nodes. They use the file's
      * shared connection settings, or else those of its first controller or host. Default: none.

@@ -61,7 +61,12 @@ function controllerEntry({ inputs: { host, connection } }: HostEntry, sharedConn
 
 function toOpenSshConnection(connection: RawObject, openSsh: true | RawObject): RawObject {
     const { keyPath, ...otherFields } = connection;
-    if (!isMissing(connection["openSsh"] ?? connection["proxy"])) return connection;
+    const { client } = objectOrEmpty(openSsh);
+    const ownSettings = connection["openSsh"];
+    // A k0sctl file has no field for `client`, so the option also applies to its `openSSH` hosts.
+    if (client !== undefined && (ownSettings === true || isObject(ownSettings)))
+        return { ...connection, openSsh: { client, ...objectOrEmpty(ownSettings) } };
+    if (!isMissing(ownSettings ?? connection["proxy"])) return connection;
     // `keyPath` normally becomes OpenSSH's `identityFile`. A key with a password keeps its `keyPath`, which later
     // becomes `privateKey`, because `privateKeyPassword` applies only to `privateKey`.
     if (typeof keyPath !== "string" || "privateKeyPassword" in connection) return { ...connection, openSsh };

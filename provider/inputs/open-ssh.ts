@@ -5,6 +5,7 @@ import { validateSingleLine } from "./connection-validators";
 import { bool, withSchema, type Fields, map, object, quote, type ReportProblem, type Shape, text } from "./shape";
 
 const settings = object({
+    client: { shape: bool },
     configFile: { shape: text(validateConfigPath) },
     identityFile: { shape: text(validateOptionValue) },
     options: {
@@ -19,6 +20,10 @@ const settings = object({
 const openSsh = withSchema({ anyOf: [bool.schema, settings.schema] }, (value, property, report) =>
     (isObject(value) ? settings : bool)(value, property, report),
 );
+
+function isKnown(value: unknown): boolean {
+    return !isMissing(value) && value !== UNKNOWN;
+}
 
 /** Also true while the value is unknown in a preview. */
 function mayUseOpenSsh(connection: unknown): boolean {
@@ -39,10 +44,16 @@ export function connectionShape(fields: Fields, hints: Readonly<Record<string, s
     const sshConfigShape = object(Object.fromEntries(openSshFields), hints);
     return withSchema({ ...directSshShape.schema }, (value, property, report) => {
         if (!isObject(value) || !mayUseOpenSsh(value)) return directSshShape(value, property, report);
-        const { user, proxy } = value;
+        const { user, proxy, password } = value;
         if (value["openSsh"] === UNKNOWN) return sshConfigShape(value, property, report);
-        if (!isMissing(proxy) && proxy !== UNKNOWN) {
+        if (isKnown(proxy)) {
             report(`${property}.proxy`, "cannot be combined with openSsh; use ProxyJump in the OpenSSH configuration");
+        }
+        if (isObject(value["openSsh"]) && value["openSsh"]["client"] === true && isKnown(password)) {
+            report(
+                `${property}.password`,
+                "cannot be combined with openSsh.client, because `ssh` would prompt for it; use a key, or remove client",
+            );
         }
         if (typeof user === "string" && user !== UNKNOWN && !SHELL_SAFE_NAME.test(user)) {
             report(

@@ -25,6 +25,8 @@ export type Adoption = "unmarked" | "required" | "never" | "takeOver";
 export const ANY_HOST_KEY = "any";
 
 export interface OpenSshSettings {
+    /** The local `ssh` logs in, instead of the built-in client. */
+    readonly client?: boolean;
     readonly configFile?: string;
     readonly identityFile?: string;
     readonly options?: Readonly<Record<string, string>>;

@@ -7,7 +7,7 @@
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, type ConnectConfig } from "ssh2";
+import { Client } from "ssh2";
 import { type Deadline, timerDelay } from "../../basics/deadline";
 import { ConnectionError, HostKeyError, messageOf, MkeError, type OtherMachineError } from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
@@ -20,15 +20,17 @@ import {
     rememberKeyType,
     keyTypeOf,
     type ExpectedHostKey,
+    type HostKey,
 } from "./host-key";
 import { DialFailureDiagnoser, type DialLimit, unreachableAdvice } from "./dial-failure";
 import { shouldRetryRejectedLogin, pauseAfterRejection, LateKeyError } from "./late-authorized-key";
 import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
+import type { LoginRequest, Transport } from "./transport";
 
 /** A dead connection is noticed after three unanswered probes. */
-const KEEPALIVE_INTERVAL = 10_000;
-const KEEPALIVE_COUNT = 3;
+export const KEEPALIVE_INTERVAL = 10_000;
+export const KEEPALIVE_COUNT = 3;
 
 /** Milliseconds between attempts, as in pulumi-command. */
 const FIRST_PAUSE = 100;
@@ -39,7 +41,7 @@ const LONGEST_PAUSE = 5_000;
 const DEFAULT_ATTEMPT_TIMEOUT = 120_000;
 
 export interface DialedConnection {
-    readonly client: Client;
+    readonly client: Transport;
     readonly peer: SshPeer;
     readonly user: string;
     readonly disconnect: () => void;
@@ -120,7 +122,7 @@ async function dialTryingKeyTypes(
 ): Promise<DialedConnection> {
     const knownHost = expectedKey === undefined ? route.knownHost : undefined;
     let keyTypes = expectedKey?.type === undefined ? (knownHost?.types ?? KEY_TYPES) : [expectedKey.type];
-    const presentedKeys: Buffer[] = [];
+    const presentedKeys: HostKey[] = [];
     for (;;) {
         const attempt = new DialAttempt(target, route, expectedKey, keyTypes);
         try {
@@ -138,7 +140,7 @@ async function dialTryingKeyTypes(
                 throw lacksExpectedKey ? hostKeyMismatchError(target, expectedKey, presentedKeys) : error;
             }
             presentedKeys.push(mismatchedKey);
-            keyTypes = keyTypes.filter((type) => type !== keyTypeOf(mismatchedKey));
+            keyTypes = keyTypes.filter((type) => type !== mismatchedKey.type);
             if (keyTypes.length === 0 || isKeyTypeKnown) throw hostKeyMismatchError(target, expectedKey, presentedKeys);
         }
     }
@@ -147,12 +149,12 @@ async function dialTryingKeyTypes(
 /** One connection attempt. */
 class DialAttempt {
     /** The key that the host presented, if it was not the expected one. */
-    mismatchedKey: Buffer | undefined;
+    mismatchedKey: HostKey | undefined;
     /** Why known_hosts rejects the key. */
     knownHostsError: ConnectionError | undefined;
-    private key: Buffer = Buffer.alloc(0);
+    private key: HostKey = { type: "", fingerprint: "" };
     private socket: Socket | undefined;
-    private readonly client = new Client();
+    private endLogin: (() => void) | undefined;
     /** Observes the handshake and the login, so that an error can explain why the attempt failed. */
     private readonly diagnoser: DialFailureDiagnoser;
 
@@ -177,93 +179,109 @@ class DialAttempt {
             sshSettings.perDialTimeout > 0 ? sshSettings.perDialTimeout * 1000 : DEFAULT_ATTEMPT_TIMEOUT;
         const attemptDeadline = deadline.within(attemptTimeout);
         const stream = await openStream?.(attemptDeadline);
-        await this.connect(stream, attemptDeadline);
-        const hostKey = { type: keyTypeOf(this.key), fingerprint: fingerprintOf(this.key) };
+        const client = await this.connect(stream, attemptDeadline);
+        const hostKey = this.key;
         rememberKeyType(hostKey);
         return {
-            client: this.client,
+            client,
             disconnect: () => this.disconnect(),
             user: sshSettings.user,
             peer: identifyPeer(this.address, this.socket?.remoteAddress, hostKey),
         };
     }
 
-    private connect(stream: Duplex | undefined, attemptDeadline: Deadline): Promise<void> {
-        const { client } = this;
+    private connect(stream: Duplex | undefined, attemptDeadline: Deadline): Promise<Transport> {
+        const { route, keyTypes, expectedKey, diagnoser } = this;
         return new Promise((resolve, reject) => {
             const seconds = Math.round(attemptDeadline.remaining / 100) / 10;
-            const timer = setTimeout(() => fail(this.diagnoser.timeoutError(seconds)), timerDelay(attemptDeadline));
-            const fail = (error: Error): void => {
+            const timer = setTimeout(() => onFailure(diagnoser.timeoutError(seconds)), timerDelay(attemptDeadline));
+            const onFailure = (error: Error): void => {
                 clearTimeout(timer);
                 this.disconnect();
                 stream?.destroy();
                 reject(error);
             };
-            // Never remove this listener, or an error after a failed attempt would be unhandled.
-            client.on("error", (error: Error & { level?: string }) => {
-                // An agent error is not fatal, because another method may succeed. The server's rejection arrives
-                // separately.
-                if (error.level !== "agent") fail(this.diagnoser.translateError(error));
-            });
-            client.once("close", () => fail(this.diagnoser.closedError()));
-            client.once("ready", () => {
+            const onReady = (transport: Transport): void => {
                 clearTimeout(timer);
-                client.removeAllListeners("close");
-                // Commands are small request-response exchanges, to each of which Nagle's algorithm would add 40 ms.
-                client.setNoDelay(true);
-                resolve();
-            });
-            client.on("keyboard-interactive", (_name, _text, _language, prompts, finish) =>
-                finish(this.diagnoser.prompts.respondTo(prompts)),
-            );
+                resolve(transport);
+            };
             try {
                 const socket = stream ?? this.openSocket();
-                client.connect(this.config(socket));
-                // The socket is paused at this point, so this listener takes no data away from ssh2.
-                socket.once("data", this.diagnoser.captureBanner);
+                const onHostKey = (key: HostKey): boolean => this.recordHostKey(key);
+                const request = { socket, keyTypes, expectedKey, diagnoser, onHostKey, onReady, onFailure };
+                this.endLogin = route.startLogin?.(request) ?? this.startSsh2(request);
+                // No data has been read at this point, so this listener takes none away from the client.
+                socket.once("data", diagnoser.captureBanner);
             } catch (error) {
-                fail(this.diagnoser.connectionError(messageOf(error), { retryable: false }));
+                onFailure(
+                    error instanceof MkeError
+                        ? error
+                        : diagnoser.connectionError(messageOf(error), { retryable: false }),
+                );
             }
         });
     }
 
-    /** ssh2 only half-closes its socket, which would keep the process alive until the server responds. */
-    private disconnect(): void {
-        this.client.end();
-        this.socket?.destroy();
-    }
-
-    private config(socket: Duplex): ConnectConfig {
-        return {
+    /** The built-in client's `StartLogin`. */
+    private startSsh2({ socket, keyTypes, diagnoser, onReady, onFailure }: LoginRequest): () => void {
+        const client = new Client();
+        // Never remove this listener, or an error after a failed attempt would be unhandled.
+        client.on("error", (error: Error & { level?: string }) => {
+            // An agent error is not fatal, because another method may succeed. The server's rejection arrives
+            // separately.
+            if (error.level !== "agent") onFailure(diagnoser.translateError(error));
+        });
+        client.once("close", () => onFailure(diagnoser.closedError()));
+        client.once("ready", () => {
+            client.removeAllListeners("close");
+            // Commands are small request-response exchanges, to each of which Nagle's algorithm would add 40 ms.
+            client.setNoDelay(true);
+            onReady(client);
+        });
+        client.on("keyboard-interactive", (_name, _text, _language, prompts, finish) =>
+            finish(diagnoser.prompts.respondTo(prompts)),
+        );
+        client.connect({
             ...this.route.credentials.config,
             sock: socket,
-            algorithms: { serverHostKey: algorithmsFor(this.keyTypes) as never },
+            algorithms: { serverHostKey: algorithmsFor(keyTypes) as never },
             keepaliveInterval: KEEPALIVE_INTERVAL,
             keepaliveCountMax: KEEPALIVE_COUNT,
             // Disable ssh2's timeout. The timer in `connect` replaces it, and also covers DNS and TCP.
             readyTimeout: 0,
-            hostVerifier: (key: Buffer) => this.verifyHostKey(key),
-            debug: this.diagnoser.offers.captureDebugLine,
-        };
+            hostVerifier: (key: Buffer) =>
+                this.verifyHostKey({ type: keyTypeOf(key), fingerprint: fingerprintOf(key) }),
+            debug: diagnoser.offers.captureDebugLine,
+        });
+        return () => void client.end();
     }
 
-    /** Opens the socket here instead of in ssh2, to learn which of the name's addresses was reached. */
+    /** ssh2 only half-closes its socket, which would keep the process alive until the server responds. */
+    private disconnect(): void {
+        this.endLogin?.();
+        this.socket?.destroy();
+    }
+
+    /** Opens the socket here instead of in the client, to learn which of the name's addresses was reached. */
     private openSocket(): Socket {
-        return (this.socket = connect({ host: this.address, port: this.route.sshSettings.port }));
+        const { sshSettings, socketOptions } = this.route;
+        return (this.socket = connect({ host: this.address, port: sshSettings.port, ...socketOptions }));
     }
 
     private get address(): string {
         return this.target.pin?.address ?? this.route.hostName;
     }
 
-    private verifyHostKey(key: Buffer): boolean {
+    private recordHostKey(key: HostKey): boolean {
         this.key = key;
-        if (this.expectedKey !== undefined && this.expectedKey.fingerprint !== fingerprintOf(key)) {
-            this.mismatchedKey = key;
-            return false;
-        }
-        const { knownHost } = this.route;
-        this.knownHostsError = knownHost?.errorForKey({ type: keyTypeOf(key), fingerprint: fingerprintOf(key) });
+        if (this.expectedKey === undefined || this.expectedKey.fingerprint === key.fingerprint) return true;
+        this.mismatchedKey = key;
+        return false;
+    }
+
+    private verifyHostKey(key: HostKey): boolean {
+        if (!this.recordHostKey(key)) return false;
+        this.knownHostsError = this.route.knownHost?.errorForKey(key);
         return this.knownHostsError === undefined;
     }
 }
@@ -275,10 +293,10 @@ function isNoCommonKeyType(error: unknown): boolean {
 function hostKeyMismatchError(
     { host, pin }: DialTarget,
     expectedKey: ExpectedHostKey | undefined,
-    presentedKeys: readonly Buffer[],
+    presentedKeys: readonly HostKey[],
 ): HostKeyError | OtherMachineError {
     const presentedText =
-        presentedKeys.map((key) => `${keyTypeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
+        presentedKeys.map((key) => `${key.type} ${key.fingerprint}`).join(", ") || "no key of that type";
     // A pin with an address means that this operation has connected before, so the key changed during the operation.
     if (pin?.address !== undefined) return changedHostError(host, pin, presentedText);
     const expectedText = [expectedKey?.type, expectedKey?.fingerprint].filter((part) => part !== undefined).join(" ");

@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
-import type { ClientChannel } from "ssh2";
 import type { MkeError } from "../../basics/errors";
+import type { Channel } from "./transport";
 
 /** How a remote command ended. */
 export interface ExitStatus {
@@ -11,13 +11,13 @@ export interface ExitStatus {
 
 /** A command that runs on a host. */
 export interface RemoteCommand {
-    readonly channel: ClientChannel;
+    readonly channel: Channel;
     /** Resolves when the channel has closed. */
     readonly exit: Promise<ExitStatus>;
 }
 
 /** Resolves when the channel has closed. */
-export function waitForExit(channel: ClientChannel): Promise<ExitStatus> {
+export function waitForExit(channel: Channel): Promise<ExitStatus> {
     return new Promise((resolve) => {
         let status: ExitStatus = { code: undefined, signal: undefined };
         channel.on("exit", (code: number | null, signal?: string) => {

@@ -1,3 +1,4 @@
+import type { TcpNetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
@@ -7,6 +8,7 @@ import { readIdentities } from "./openssh/identities";
 import { jumpArguments } from "./openssh/jump";
 import { type KnownHost, readKnownHost } from "./openssh/known-hosts";
 import { proxyCommand, proxyJump } from "./openssh/proxy";
+import type { StartLogin } from "./transport";
 
 /** Opens the stream that carries one connection attempt. */
 export type OpenStream = (deadline: Deadline) => Promise<Duplex>;
@@ -20,6 +22,10 @@ export interface Route {
     /** Undefined for a direct TCP connection. */
     readonly openStream: OpenStream | undefined;
     readonly knownHost?: KnownHost | undefined;
+    /** Applies to a direct TCP connection. */
+    readonly socketOptions?: Pick<TcpNetConnectOpts, "family" | "localAddress" | "noDelay">;
+    /** Undefined for the built-in client. */
+    readonly startLogin?: StartLogin;
 }
 
 /** Called for every new connection, so that an edited configuration or a rotated key takes effect at once. */

@@ -1,6 +1,5 @@
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, ClientChannel } from "ssh2";
 import { formatHostPort } from "../../model/addresses";
 import { awaitWithDeadline, type Deadline, timerDelay } from "../../basics/deadline";
 import { ConnectionError, ForwardingForbiddenError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
@@ -8,6 +7,7 @@ import type { DialedConnection } from "./dial";
 import { describeConnectionError } from "./dial-failure";
 import type { SshPeer } from "./peer";
 import { waitForExit, type RemoteCommand } from "./remote-command";
+import type { Channel, Transport } from "./transport";
 import { Queue } from "../../basics/queue";
 
 /**
@@ -44,7 +44,7 @@ export interface SshSessionEvents {
 export class SshSession {
     readonly peer: SshPeer;
     readonly user: string;
-    private readonly client: Client;
+    private readonly client: Transport;
     private readonly disconnect: () => void;
     private readonly commandSlots = new Queue(MAX_COMMANDS);
     /** The callbacks that abort each command and port forward if the connection is lost. */
@@ -131,8 +131,8 @@ export class SshSession {
      */
     private async openChannel<T>(
         deadline: Deadline,
-        start: (done: (error: Error | undefined, channel: ClientChannel) => void) => void,
-        attach: (channel: ClientChannel) => T,
+        start: (done: (error: Error | undefined, channel: Channel) => void) => void,
+        attach: (channel: Channel) => T,
     ): Promise<T> {
         if (this.lostReason !== undefined) throw this.connectionLostError(this.lostReason);
         // The pending request counts as a channel until `finally`. `attach` counts the real channel separately.
@@ -163,7 +163,7 @@ export class SshSession {
     }
 
     private watchCommand(
-        channel: ClientChannel,
+        channel: Channel,
         deadline: Deadline,
         onAbort: (error: MkeError) => void,
         releaseSlot: () => void,
@@ -191,7 +191,7 @@ export class SshSession {
         return { channel, exit: waitForExit(channel) };
     }
 
-    private watchForward(channel: ClientChannel): Duplex {
+    private watchForward(channel: Channel): Duplex {
         drainWhenDestroyed(channel);
         // `destroy` on an ssh2 channel does not accept an error.
         const abort = (error: MkeError): void => {
@@ -212,7 +212,7 @@ export class SshSession {
      * Aborts a command. The command's session counts against MaxSessions until the remote process exits. If the channel
      * does not close in time, this connection therefore stops accepting new work.
      */
-    stop(channel: ClientChannel): void {
+    stop(channel: Channel): void {
         if (this.lostReason !== undefined) return;
         try {
             channel.close();
@@ -303,9 +303,9 @@ function reasonCodeOf(error: unknown): unknown {
 }
 
 /** A channel closes only once all of its output has been read, and nothing else reads a destroyed channel. */
-function drainWhenDestroyed(channel: ClientChannel): void {
+function drainWhenDestroyed(channel: Channel): void {
     const destroy = channel.destroy.bind(channel);
-    channel.destroy = (): ClientChannel => {
+    channel.destroy = (): Channel => {
         destroy();
         return channel.unpipe().resume();
     };
