@@ -1,11 +1,9 @@
 /** The catalogue of glitches: faults that heal by themselves. */
-import { serviceActionOf } from "../../engine/events";
+import { makeNotReady, restartK0s } from "../../engine/brief-faults";
 import { runsK0s } from "../../engine/queries";
 import type { Scene } from "../../engine/scene";
-import { RESOURCES, type SimHost } from "../../sim";
+import type { SimHost } from "../../sim";
 import { K0sDaemon } from "../../sim/k0s/daemon";
-import { isReady } from "../../sim/k0s/kubelet";
-import { readyCondition } from "../../sim/k0s/objects";
 import type { RequestFailure, SimRequest } from "../../sim/model/requests";
 
 /** The longest glitch that must change no outcome. */
@@ -45,9 +43,9 @@ export const TIMED_GLITCHES: Readonly<Record<string, TimedGlitch>> = {
     "etcd-hangs": { durations: [3], needsController: true, start: hangEtcd },
     "ssh-down": { durations: [5, 20, 70], start: refuseSsh },
     reboot: { durations: [20, 70], start: reboot },
-    "k0s-stopped": { durations: [5, 12, 105], start: stopK0s },
+    "k0s-stopped": { durations: [5, 12, 105], start: (scene, { name }, seconds) => restartK0s(scene, name, seconds) },
     "no-status": { durations: [20], start: hideStatus },
-    "not-ready": { durations: [5, 20, 105], start: makeNotReady },
+    "not-ready": { durations: [5, 20, 105], start: (scene, { name }, seconds) => makeNotReady(scene, name, seconds) },
     "pods-unready": { durations: [10], start: makePodsUnready },
 };
 
@@ -77,41 +75,12 @@ function reboot({ sim }: Scene, host: SimHost, seconds: number): void {
     sim.world.clock.after(seconds, () => host.powerOn());
 }
 
-/** As in a package upgrade. k0s stays stopped if the provider has stopped it meanwhile. */
-function stopK0s(scene: Scene, host: SimHost, seconds: number): void {
-    if (!runsK0s(host)) return;
-    host.stopService();
-    let isWanted = true;
-    scene.once(
-        (event) => event.host === host.name && serviceActionOf(event) === "stop",
-        () => (isWanted = false),
-    );
-    scene.sim.world.clock.after(seconds, () => {
-        if (isWanted) host.startService();
-    });
-}
-
 /** k0s runs, but `k0s status` does not respond. */
 function hideStatus({ sim }: Scene, { units }: SimHost, seconds: number): void {
     const { daemon } = units;
     if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable) return;
     daemon.isStatusAvailable = false;
     sim.world.clock.after(seconds, () => (daemon.isStatusAvailable = units.daemon === daemon));
-}
-
-/** As while a CNI plugin restarts: the kubelet keeps running. */
-function makeNotReady(scene: Scene, { name }: SimHost, seconds: number): void {
-    const { cluster, world } = scene.sim;
-    if (!isReady(scene.node(name)?.status)) return;
-    const report = (isNowReady: boolean): void => {
-        if (cluster.kubelets.get(name)?.running !== true) return;
-        const conditions = [readyCondition(isNowReady, cluster.now())];
-        world.runAtomically(() =>
-            cluster.store.update(RESOURCES.nodes, name, (node) => (node.status = { ...node.status, conditions })),
-        );
-    };
-    report(false);
-    world.clock.after(seconds, () => report(true));
 }
 
 function makePodsUnready({ apps }: Scene, host: SimHost, seconds: number): void {

@@ -12,4 +12,31 @@ export interface PlantedBug {
     readonly violation: RegExp;
 }
 
-export const PLANTED_BUGS: readonly PlantedBug[] = [];
+export const PLANTED_BUGS: readonly PlantedBug[] = [
+    {
+        title: "a broken node's volume needs no permission",
+        patches: [
+            { file: "decide/workloads/protection", from: "loss.volume?.isLocal === true", to: "!isRescue && $&" },
+        ],
+        situation: "volume",
+        glitch: { name: "not-ready", seconds: 105, host: "w1" },
+        at: /./,
+        violation: /erased w1 with the volume/,
+    },
+    {
+        title: "one sample loosens a check",
+        patches: [{ file: "decide/health/glitches", from: /GLITCH_MS = 30_?000/, to: "GLITCH_MS = 1" }],
+        situation: "successor-daemon-set",
+        glitch: { name: "pods-unready", seconds: 10, host: "w1" },
+        at: /^ssh w1 probe$/,
+        violation: /removed w1, which the run without the glitch keeps/,
+    },
+    {
+        title: "no failed read is repeated",
+        patches: [{ file: "basics/errors", from: /function isTransient\(.*\) \{/, to: "$& return false;" }],
+        situation: "drop-controller",
+        glitch: { name: "500" },
+        at: /GET .*\/plans$/,
+        violation: /one failed read changed the result/,
+    },
+];
