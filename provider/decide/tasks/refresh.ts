@@ -26,8 +26,10 @@ import { refuseRestartIfRenamed } from "../identity/renamed-host";
 import { apiServerFaults } from "../health/api-server";
 import { certificateWarnings } from "../health/certificates";
 import { processDrift } from "../host/processes";
-import type { Facts } from "./facts";
+import type { Facts, Plan } from "./facts";
 import { decideRepair, predictRepairImpact } from "./update";
+import { RETRY_TIMING } from "../../basics/retry-window";
+import { statusOf } from "../dead-nodes/dead-nodes";
 
 /** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
 export const UNREACHABLE_DRIFT = otherDrift("the host does not answer by SSH");
@@ -41,7 +43,8 @@ const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than 
 export type DriftDecision = Pick<
     Repair,
     "drift" | "values" | "reported" | "action" | "shouldRecheck" | "recheckSeconds"
->;
+> &
+    Pick<Plan, "briefOutage">;
 
 export function decideDrift(facts: Facts): DriftDecision {
     const repair = withApiServerFault(decideRepair(facts), facts);
@@ -49,11 +52,24 @@ export function decideDrift(facts: Facts): DriftDecision {
         return { ...repair, shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS };
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
-    if (facts.hasHostKeyMismatch !== true) return { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false };
+    if (facts.hasHostKeyMismatch !== true) return decideUnreachable(facts);
     // A new host key may mean that the machine was recreated. The key is accepted once the cluster shows that the old
     // machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
     const shouldRecheck = facts.inputs.connection.hostKey === undefined;
     return { drift: [HOST_KEY_DRIFT], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
+}
+
+/** A host whose node is not dead may only be rebooting. Every refresh would wait for a blocked one, so the wait is short. */
+function decideUnreachable({ state, cluster, loginRejected }: Facts): DriftDecision {
+    const decision = { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false } as const;
+    if (loginRejected === true || statusOf(state, cluster).livenessState === "dead") return decision;
+    const recheckSeconds = Math.ceil(RETRY_TIMING.window / 3000);
+    return {
+        ...decision,
+        shouldRecheck: true,
+        recheckSeconds,
+        briefOutage: "SSH does not respond, but the node may be alive",
+    };
 }
 
 /** Skips a controller whose other drift already explains the fault. An API server may have only just started. */

@@ -63,6 +63,8 @@ export async function planUntilStable<P extends TransientStateReport>(
     earlierState?: PersistentState,
 ): Promise<StablePlan<P>> {
     const startedAt = performance.now();
+    // What follows an outage, such as the start of k0s, gets its full time too.
+    let lastOutageAt = startedAt;
     const outagesSeenAt = new Map<string, number>();
     for (let isFirst = true; ; isFirst = false) {
         const facts = await gather();
@@ -75,7 +77,8 @@ export async function planUntilStable<P extends TransientStateReport>(
         const isNewOutage = isOutage && !outagesSeenAt.has(description);
         if (isNewOutage) outagesSeenAt.set(description, observedAt);
         const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, isOutage ? Infinity : timeouts.ready);
-        const waitedMs = observedAt - (outagesSeenAt.get(description) ?? startedAt);
+        const waitedMs = observedAt - (outagesSeenAt.get(description) ?? lastOutageAt);
+        if (isOutage) lastOutageAt = observedAt;
         const hasAlreadyWaited =
             earlierState?.description === description && startedAt - earlierState.observedAt < RECENT_WAIT_MS;
         if (hasAlreadyWaited || waitedMs >= seconds * 1000)

@@ -31,6 +31,8 @@ import { givesUpCluster } from "../../decide/api-access/external-address";
 import { findNewlySilenced, groupSinceJoin } from "../../decide/health/other-nodes";
 import { SILENCED_ANNOTATION } from "../../model/membership/worker-group";
 import { bestEffort } from "../../basics/best-effort";
+import { retrying } from "../../basics/retry";
+import { assumeRecovery } from "../../decide/health/recovering-members";
 
 /**
  * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
@@ -48,36 +50,43 @@ export const requireStableCluster = stage(
         }
         const watcher = new ConcurrentChangeWatcher(operation.heldLock.lease.holder);
         let isFirstPoll = true;
-        await waitFor<true>({
-            stage: "checking the cluster",
-            host: operation.cluster.helperController.address,
-            deadline,
-            interval: 1000,
-            poll: async () => {
-                // Try the planning snapshot first. If it shows a problem, ignore that result and read the cluster
-                // again.
-                const mayReuse = isFirstPoll && mayReusePlanningFacts(operation);
-                isFirstPoll = false;
-                if (mayReuse) {
+        const check = (): Promise<true> =>
+            waitFor<true>({
+                stage: "checking the cluster",
+                host: operation.cluster.helperController.address,
+                deadline,
+                interval: 1000,
+                poll: async () => {
+                    // Try the planning snapshot first. If it shows a problem, ignore that result and read the cluster
+                    // again.
+                    const mayReuse = isFirstPoll && mayReusePlanningFacts(operation);
+                    isFirstPoll = false;
+                    if (mayReuse) {
+                        const { facts, exemptions } = await readWithExemptions(
+                            operation,
+                            baseExemptions,
+                            watcher,
+                            deadline,
+                            operation.clusterFacts,
+                        );
+                        if (clusterProblems(facts, exemptions).length === 0) return { done: true };
+                    }
                     const { facts, exemptions } = await readWithExemptions(
                         operation,
                         baseExemptions,
                         watcher,
                         deadline,
-                        operation.clusterFacts,
                     );
-                    if (clusterProblems(facts, exemptions).length === 0) return { done: true };
-                }
-                const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
-                await recordSilencedGroup(operation, facts);
-                // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
-                const allExemptions = operation.isForDeadNode ? exemptForRepair(exemptions, facts) : exemptions;
-                const problems = clusterProblems(facts, allExemptions);
-                const persistentProblems = problems.filter((problem) => !problem.transient);
-                if (persistentProblems.length > 0) throw unhealthyClusterError(operation, persistentProblems);
-                return problems.length === 0 ? { done: true } : toPendingResult(problems);
-            },
-        });
+                    await recordSilencedGroup(operation, facts);
+                    // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
+                    const allExemptions = operation.isForDeadNode ? exemptForRepair(exemptions, facts) : exemptions;
+                    const problems = clusterProblems(facts, allExemptions);
+                    if (!problems.every(({ transient }) => transient))
+                        throw unhealthyClusterError(operation, facts, allExemptions);
+                    return problems.length === 0 ? { done: true } : toPendingResult(problems);
+                },
+            });
+        await retrying(check, { waits: true, firstPause: false });
     },
 );
 
@@ -218,7 +227,14 @@ async function readWithExemptions(
     return { facts: { ...facts, workerGroup }, exemptions };
 }
 
-function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {
+function unhealthyClusterError(
+    { cluster, wasAlreadyChanged }: Operation,
+    facts: ClusterFacts,
+    exemptions: HealthExemptions,
+): RefusedError {
+    const persistentProblemsOf = (state: ClusterFacts): Problem[] =>
+        clusterProblems(state, exemptions).filter(({ transient }) => !transient);
+    const problems = persistentProblemsOf(facts);
     const advice = [
         nothingChangedNote(wasAlreadyChanged),
         "Repair this first: members are neither added nor removed while another one is broken.",
@@ -229,6 +245,7 @@ function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, proble
         what: describeProblems(problems),
         advice: [advice, ...collectAdvice(problems)],
         topic: firstRunbookTopic(problems),
+        isTransient: persistentProblemsOf(assumeRecovery(facts) ?? facts).length === 0,
     });
 }
 

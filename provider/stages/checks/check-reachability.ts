@@ -13,13 +13,18 @@ import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress, peerAddr
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
+import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { balancerHookOf, hasHook } from "../hooks";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { hostRefusal } from "../refusal";
+import { bestEffort } from "../../basics/best-effort";
+import { retrying } from "../../basics/retry";
+import { readCluster } from "../../cluster/cluster-view";
+import { recoveringMembers } from "../../decide/health/recovering-members";
+import type { Member } from "../../model/cluster";
 
 /** Milliseconds without a response after which a port counts as blocked. Covers two retransmissions of a SYN. */
 export const PROBE_TIMEOUT = 4000;
@@ -52,33 +57,61 @@ const LOGIN_TIMEOUT = 20_000;
 export const checkReachability = stage(
     "checking reachability",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, controllers: readonly HostView[], stageDeadline: Deadline) => {
-        const deadline = Deadline.afterSeconds(CHECK_SECONDS);
-        const paths =
-            operation.kind === "controller"
-                ? controllerPaths(operation, await filterReachableMembers(operation, controllers, deadline))
-                : workerPaths(operation);
-        const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
-        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
-        const failuresByPath = await Promise.all(directPaths.map((path) => describeClosedPaths([path], deadline)));
-        const failuresOf = (path: NetworkPath): string[] => failuresByPath[directPaths.indexOf(path)] ?? [];
-        const failedPaths = directPaths.filter((path) => failuresOf(path).length > 0);
-        const pendingPaths = await findPathsAwaitingHook(operation, failedPaths);
-        const closedDirectPaths = failedPaths.filter((path) => !pendingPaths.includes(path));
-        const areDirectPathsOpen = closedDirectPaths.length === 0;
-        const advice = areDirectPathsOpen ? CHECK_BALANCER_ADVICE : adviceForClosedPaths(operation, closedDirectPaths);
-        // Direct paths are tested once, but the load balancer is retried until the stage times out. In a dry run, or if
-        // a direct path has already failed, the expired deadline `within(0)` allows only one attempt.
-        const shouldWaitForBalancer = areDirectPathsOpen && operation.isDryRun !== true;
-        const balancerDeadline = shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0);
-        const balancerFailures = await retryClosedPaths(loadBalancerPaths, balancerDeadline);
-        const failures = [...closedDirectPaths.flatMap(failuresOf), ...balancerFailures];
-        if (failures.length > 0) {
-            throw hostRefusal(operation, { stage: "checking reachability", what: failures.join("; "), advice });
-        }
-        return `${formatCount(paths.length - pendingPaths.length, "path")} open`;
-    },
+    (operation: HostOperation, controllers: readonly HostView[], deadline: Deadline) =>
+        retrying(() => requireOpenPaths(operation, controllers, deadline), {
+            waits: true,
+            firstPause: false,
+            deadline,
+        }),
 );
+
+async function requireOpenPaths(
+    operation: HostOperation,
+    controllers: readonly HostView[],
+    stageDeadline: Deadline,
+): Promise<string> {
+    const deadline = Deadline.afterSeconds(CHECK_SECONDS);
+    const paths =
+        operation.kind === "controller"
+            ? controllerPaths(operation, await filterReachableMembers(operation, controllers, deadline))
+            : workerPaths(operation);
+    const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
+    const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
+    const failuresByPath = await Promise.all(directPaths.map((path) => describeClosedPaths([path], deadline)));
+    const failuresOf = (path: NetworkPath): string[] => failuresByPath[directPaths.indexOf(path)] ?? [];
+    const failedPaths = directPaths.filter((path) => failuresOf(path).length > 0);
+    const pendingPaths = await findPathsAwaitingHook(operation, failedPaths);
+    const closedDirectPaths = failedPaths.filter((path) => !pendingPaths.includes(path));
+    const areDirectPathsOpen = closedDirectPaths.length === 0;
+    const advice = areDirectPathsOpen ? CHECK_BALANCER_ADVICE : adviceForClosedPaths(operation, closedDirectPaths);
+    // Direct paths are tested once, but the load balancer is retried until the stage times out. In a dry run, or if
+    // a direct path has already failed, the expired deadline `within(0)` allows only one attempt.
+    const shouldWaitForBalancer = areDirectPathsOpen && operation.isDryRun !== true;
+    const balancerDeadline = shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0);
+    const balancerFailures = await retryClosedPaths(loadBalancerPaths, balancerDeadline);
+    const failures = [...closedDirectPaths.flatMap(failuresOf), ...balancerFailures];
+    if (failures.length > 0) {
+        const { details } = hostRefusal(operation, {
+            stage: "checking reachability",
+            what: failures.join("; "),
+            advice,
+        });
+        throw new RefusedError({ ...details, isTransient: await isMemberRestarting(operation, closedDirectPaths) });
+    }
+    return `${formatCount(paths.length - pendingPaths.length, "path")} open`;
+}
+
+/** True if the paths are closed only because a member that was healthy a moment ago is down. */
+async function isMemberRestarting(
+    { cluster, clusterFacts, isDryRun }: HostOperation,
+    closedPaths: readonly NetworkPath[],
+): Promise<boolean> {
+    const leadTo = (members: readonly Member[]): boolean =>
+        closedPaths.every(({ to }) => peerAddressesOf(members).includes(to));
+    if (isDryRun === true || closedPaths.length === 0 || !leadTo(clusterFacts.members)) return false;
+    const facts = await bestEffort(readCluster(cluster, {}, Deadline.afterSeconds(CHECK_SECONDS)));
+    return facts !== undefined && leadTo(recoveringMembers(facts));
+}
 
 /**
  * A port that a hook closed for a host's earlier removal stays closed until its next join runs `hooks.afterStart`. This
@@ -157,7 +190,10 @@ async function filterReachableMembers(
 /** Tests the paths, and returns a message for each closed path. */
 export async function describeClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
     const probes = paths.map(async ({ from, to, port, expectsListener }) => {
-        const portState = await from.probePort(to, port, deadline.within(PROBE_TIMEOUT));
+        const probe = (): ReturnType<HostView["probePort"]> => from.probePort(to, port, deadline.within(PROBE_TIMEOUT));
+        let portState = await probe();
+        // Unlike a timeout, a refusal is a single packet.
+        if (expectsListener && portState === "refused") portState = await probe();
         const isClosed = portState === "blocked" || (expectsListener && portState === "refused");
         return isClosed ? [`${from.address} → ${formatHostPort({ host: to, port })} is ${portState}`] : [];
     });

@@ -18,6 +18,7 @@ const WITH_C4 = { cp: "c1 c2 c3 c4" };
 
 type RequestMatcher = (request: SimRequest) => boolean;
 
+const isLocking: Matcher = ({ values }) => values?.["body"]?.includes("holderIdentity") === true;
 const isApi: RequestMatcher = ({ type }) => type === "api";
 const request =
     (pattern: RegExp): RequestMatcher =>
@@ -40,6 +41,10 @@ function failFor({ sim }: Scene, seconds: number, matches = isApi): void {
 
 function count({ sim }: Scene, matches: Matcher): number {
     return sim.events.filter(matches).length;
+}
+
+function driftOf({ stack }: Scene): unknown[] {
+    return [...stack.state.values()].flatMap(({ outs }) => outs["drift"] ?? []);
 }
 
 async function timeFailure(scene: Scene, edit: Parameters<Scene["tryUp"]>[0]): Promise<[string, number]> {
@@ -95,7 +100,6 @@ describeScenes("a transient error", __filename, [
         title: "makes no host unreachable if its probe loses the connection",
         start: { ...START, all: { onUnreachable: "remove-from-cluster" } },
         async play(scene) {
-            const isLocking: Matcher = ({ values }) => values?.["body"]?.includes("holderIdentity") === true;
             scene.once(isLocking, () => failOnce(scene, request(/^w1 probe$/), "dropped"));
             await scene.up(WITHOUT_W1);
             assert.deepEqual(scene.erased, ["w1"]);
@@ -115,15 +119,44 @@ describeScenes("a transient error", __filename, [
         },
     },
     {
+        title: "does not stop a join if a member restarts during its checks",
+        start: START,
+        async play(scene) {
+            const { sim } = scene;
+            const stop = sim.world.requests.intercept(({ type, host }) => {
+                if (type !== "dial" || host !== "c4") return undefined;
+                stop();
+                sim.getHost("c3").stopService();
+                sim.world.clock.after(5, () => sim.getHost("c3").startService());
+                return undefined;
+            });
+            await scene.up(WITH_C4);
+            assert.match(scene.log.join("\n"), /retrying for up to 60 s: checking reachability/);
+        },
+    },
+    removesC3(
+        "another member fails when the cluster is checked",
+        (scene) => {
+            let reads = 0;
+            const isRemoving: Matcher = (event) =>
+                isLocking(event) && scene.log.some((line) => line.startsWith("c2: updated"));
+            scene.once(isRemoving, () =>
+                failFor(scene, 10, (one) => request(/^c2 GET .readyz.etcd/)(one) && ++reads > 1),
+            );
+        },
+        /retrying for up to 60 s: checking the cluster/,
+    ),
+    {
         title: "causes no drift in a refresh",
         start: START,
         async play(scene) {
             failFor(scene, 20);
             assert.equal(await scene.refresh(), "");
-            assert.deepEqual(
-                [...scene.stack.state.values()].flatMap(({ outs }) => outs["drift"] ?? []),
-                [],
-            );
+            assert.deepEqual(driftOf(scene), []);
+            scene.sim.getHost("c3").powerOff();
+            scene.sim.world.clock.after(20, () => scene.sim.getHost("c3").powerOn());
+            assert.equal(await scene.refresh(), "");
+            assert.deepEqual(driftOf(scene), []);
         },
     },
     ...(["beforeRemove", "beforeStop"] as const).map((hook): SceneCase => ({
