@@ -154,15 +154,21 @@ export class ConnectionError extends MkeError {
 /** A running controller lacks a file with the credentials for its API server or etcd. */
 export class MissingCredentialsError extends ConnectionError {}
 
-const ALLOW_FORWARDING_ADVICE =
-    "In sshd_config and its included files, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user, and reload sshd. " +
+/** The command of `connection.tunnel` did not start, or was interrupted. That says nothing about its destination. */
+export class TunnelError extends ConnectionError {}
+
+const TUNNEL_ADVICE =
+    'Set `connection.tunnel: "command"`, also in `cluster.connection` if you set that, to connect through a command on the host instead.';
+
+export const ALLOW_FORWARDING_ADVICE =
+    "To allow forwarding, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user in sshd_config and its included files, and reload sshd. " +
     "The key in authorized_keys must not have `restrict`, `no-port-forwarding` or `permitopen`.";
 
 /** Unlike other connection errors, this is a finding about the host, which does respond. */
 export class ForwardingForbiddenError extends ConnectionError {
-    constructor(details: Omit<ErrorDetails, "what">) {
+    constructor(details: Omit<ErrorDetails, "what"> & Partial<Pick<ErrorDetails, "what">>) {
         const what = "its SSH server forbids port forwarding";
-        super({ ...details, what, advice: ALLOW_FORWARDING_ADVICE, retryable: false });
+        super({ what, advice: [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE], ...details, retryable: false });
     }
 
     /** Searches `error` and its causes. */

@@ -29,6 +29,11 @@ export class Queue {
         return this.active;
     }
 
+    /** A new caller would not have to wait. */
+    get hasFreeSlot(): boolean {
+        return this.waiters.length === 0 && this.active < this.limit;
+    }
+
     get isUnused(): boolean {
         return this.active === 0 && this.waiters.length === 0;
     }

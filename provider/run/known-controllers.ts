@@ -32,6 +32,9 @@ export class KnownControllers {
     /** The new address of each machine that has moved, by its old address. */
     private readonly moves = new Map<string, string>();
 
+    /** `update` adapts an entry, which may come from the state, to the current program. */
+    constructor(private readonly update = (controller: ControllerAddress): ControllerAddress => controller) {}
+
     /** Stored lists still have the old address, where another machine may respond by now. */
     recordMove(from: string, to: string): void {
         this.moves.set(from, to);
@@ -62,9 +65,9 @@ export class KnownControllers {
      */
     findLinked(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
         const newAddresses = new Set(this.moves.values());
-        return this.traverseLinks(clusterId, hosts).controllers.filter(
-            ({ host }) => !this.moves.has(host) || newAddresses.has(host),
-        );
+        return this.traverseLinks(clusterId, hosts)
+            .controllers.filter(({ host }) => !this.moves.has(host) || newAddresses.has(host))
+            .map(this.update);
     }
 
     /** The ID of a cluster that these hosts are linked to, directly or transitively. */

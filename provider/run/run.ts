@@ -14,6 +14,7 @@ import { parseControllers, KnownControllers } from "./known-controllers";
 import { KnownOutputs } from "./known-outputs";
 import { unreachableHostsFromEnv, RemovalPermissions } from "./permissions";
 import { parseResourceId, Program } from "./program";
+import { withBorrowedAccess } from "./sibling-connection";
 import { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import { DEFAULT_DRAIN_SECONDS, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outputs";
@@ -74,7 +75,9 @@ export class Run {
      */
     readonly waitEndTimes = new Map<string, number>();
     /** The controller addresses and credentials seen in any resource. */
-    readonly controllers = new KnownControllers();
+    readonly controllers = new KnownControllers((controller) =>
+        withBorrowedAccess(controller, this.program.checkedInputs()),
+    );
     /** By a control plane's prefix: the cluster of its stored controllers, if the run has looked for them in the state. */
     readonly storedClusterIds = new Map<string | undefined, string | undefined>();
     readonly outputs = new KnownOutputs();
@@ -111,7 +114,10 @@ export class Run {
         const kind = nodeKindOf(node.role);
         const declared = program.resourceOf(node);
         const former = program.findComponentThatDropped(node);
-        const stored = permissions.withCurrentCredentials(kind, inputsFromOutputs(node), former?.settings);
+        const current = permissions.withCurrentCredentials(kind, inputsFromOutputs(node), former?.settings);
+        const checked = program.checkedInputs();
+        const controllers = current.cluster.controllers.map((controller) => withBorrowedAccess(controller, checked));
+        const stored = { ...withBorrowedAccess(current, checked), cluster: { ...current.cluster, controllers } };
         const resource: Declaration = {
             ...program.declarationOf(node),
             inputs: permissions.inputsOf(kind, node.owner),

@@ -1,5 +1,6 @@
-import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
-import { type Connection, nodeKindOf, type NodeInputs } from "../model/inputs";
+import { asArray, type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
+import { type Connection, type ControllerAddress, nodeKindOf, type NodeInputs } from "../model/inputs";
+import { borrowAccess, hasAccessToLend } from "../model/options/borrowed-access";
 import { parseLifecycle } from "../model/program/intent";
 
 /**
@@ -28,6 +29,30 @@ export function guessConnection(
         candidates,
     ];
     return mostCommonConnection(groupsByPreference.find((group) => group.length > 0) ?? []);
+}
+
+/**
+ * Gives a stored host the program's current `tunnel` and `openSsh.client`. For example, c1 was hardened after its
+ * adoption, and one commit sets those inputs and replaces c1 with c4. The program's own settings for the host decide if
+ * it has any; otherwise those of its siblings do. A host without a `role` is a controller.
+ */
+export function withBorrowedAccess<T extends ControllerAddress & Partial<Pick<NodeInputs, "role" | "owner">>>(
+    stored: T,
+    checkedInputs: readonly RawObject[],
+): T {
+    const lenders = checkedInputs.flatMap(hostEntriesOf);
+    if (!lenders.some(({ connection }) => hasAccessToLend(connection))) return stored;
+    const { host, role = "controller", owner = "" } = stored;
+    const declared = lenders.find((entry) => entry["host"] === host)?.["connection"];
+    const lender = declared ?? guessConnection({ role, owner }, role === "worker" ? checkedInputs : lenders);
+    return { ...stored, connection: borrowAccess(stored.connection, lender) };
+}
+
+/** A node's own inputs, followed by the controllers that it lists. */
+function hostEntriesOf(inputs: RawObject): RawObject[] {
+    const { connection, controllers } = objectOrEmpty(inputs["cluster"]);
+    const listed = asArray(controllers).map((entry) => (isObject(entry) ? entry : { host: entry }));
+    return [inputs, ...listed.map((entry) => ({ connection, ...entry, role: "controller" }))];
 }
 
 function mostCommonConnection(nodeInputs: readonly RawObject[]): Connection | undefined {

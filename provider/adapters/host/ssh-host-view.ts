@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import type { Duplex, Readable } from "node:stream";
-import type { Deadline } from "../../basics/deadline";
-import { CommandError, ConnectionError, InputError, messageOf } from "../../basics/errors";
+import { Deadline } from "../../basics/deadline";
+import { CommandError, ConnectionError, InputError, messageOf, TimeoutError, TunnelError } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
@@ -20,6 +20,8 @@ const MAX_FILE_BYTES = 4 * 1024 * 1024;
 
 /** Milliseconds without a response after which a port counts as blocked by a firewall. */
 const PORT_PROBE_TIMEOUT_MS = 5_000;
+/** Milliseconds for a probe's tunnel command to start. A slow login shell must not make a port seem blocked. */
+const TUNNEL_START_MS = 30_000;
 
 /** `HostView` over SSH. Each method runs a script from `scripts/` or opens a stream. */
 export abstract class SshHostView implements HostView {
@@ -129,7 +131,8 @@ export abstract class SshHostView implements HostView {
         // Connect first, so that an SSH failure is not reported as a blocked port.
         await this.endpoint.hostKeyFingerprint(deadline);
         try {
-            (await this.endpoint.forward(host, port, deadline.within(PORT_PROBE_TIMEOUT_MS))).destroy();
+            const probeDeadline = deadline.within(PORT_PROBE_TIMEOUT_MS);
+            (await this.endpoint.forward(host, port, probeDeadline, Deadline.after(TUNNEL_START_MS))).destroy();
             return "open";
         } catch (error) {
             return classifyForwardError(error);
@@ -204,6 +207,8 @@ export abstract class SshHostView implements HostView {
 }
 
 function classifyForwardError(error: unknown): "refused" | "blocked" {
+    const isAboutPort = error instanceof ConnectionError || error instanceof TimeoutError;
+    if (!isAboutPort || error instanceof TunnelError) throw error;
     const message = messageOf(error);
     if (/refused/i.test(message)) return "refused";
     const isForwardingForbidden = error instanceof ConnectionError && !error.retryable;

@@ -5,7 +5,7 @@ import type { Connection } from "../../model/inputs";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import { readPrivateKey } from "./private-key";
 
-export type SshSettings = Omit<Connection, "proxy" | "sudoPassword">;
+export type SshSettings = Omit<Connection, "proxy" | "sudoPassword" | "tunnel">;
 
 /** The keys and the agent that the local machine provides for a host. */
 export interface Identities {

@@ -1,10 +1,12 @@
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { ConnectionError, type MkeError } from "../../basics/errors";
+import { ALLOW_FORWARDING_ADVICE, ConnectionError, ForwardingForbiddenError, type MkeError } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
 import { retrying } from "../../basics/retry";
-import type { Connection, ProxyConnection } from "../../model/inputs";
+import type { ProxyConnection } from "../../model/inputs";
+import type { BorrowingConnection } from "../../model/options/borrowed-access";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
+import { CommandTunnel, type StartRelay } from "./command-tunnel";
 import type { SshSettings } from "./credentials";
 import { expectedKeyFor } from "./host-key";
 import { type MachinePin, type SshPeer, peerKey } from "./peer";
@@ -24,10 +26,15 @@ export class SshEndpoint {
     private peer: SshPeer | undefined;
     private session: SshSession | undefined;
 
-    /** `pinnedFingerprint`: the fingerprint that the host key must have if the connection has no `hostKey`. */
+    /**
+     * `pinnedFingerprint`: the fingerprint that the host key must have if the connection has no `hostKey`. `tunnel`
+     * replaces port forwarding: from the start, or once the host has forbidden that if `triesForwarding` is set.
+     */
     constructor(
         private readonly connections: SharedConnections,
         private pinnedFingerprint?: string,
+        private readonly tunnel?: CommandTunnel,
+        private triesForwarding = false,
     ) {}
 
     /** Stops requiring the fingerprint that was passed to the constructor. */
@@ -42,7 +49,8 @@ export class SshEndpoint {
 
     /** Keeps idle connections open until the returned function is called. */
     keepOpen(): () => void {
-        return this.connections.keepOpen();
+        const releases = [this.connections.keepOpen(), this.tunnel?.keepOpen()];
+        return () => releases.forEach((release) => release?.());
     }
 
     /** The fingerprint (`SHA256:…`) of the key that the host presented. */
@@ -60,29 +68,51 @@ export class SshEndpoint {
         return this.retryIfConnectionBroke(deadline, (session) => session.exec(commandLine, deadline, onAbort));
     }
 
-    /** Opens a TCP connection from the host. */
-    async forward(address: string, port: number, deadline: Deadline): Promise<Duplex> {
+    /** Opens a TCP connection from the host. `startDeadline`: see `CommandTunnel.connect`. */
+    async forward(address: string, port: number, deadline: Deadline, startDeadline?: Deadline): Promise<Duplex> {
+        if (this.tunnel === undefined) return this.forwardPort(address, port, deadline);
+        if (this.triesForwarding) {
+            try {
+                return await this.forwardPort(address, port, deadline);
+            } catch (error) {
+                if (!(error instanceof ForwardingForbiddenError)) throw error;
+                this.triesForwarding = false;
+            }
+        }
+        const stream = await this.tunnel.connect({ host: address, port }, this.startRelay, deadline, startDeadline);
+        // Like a port forward, the connection keeps the login for scripts open.
+        return stream.once("close", this.connections.keepOpen());
+    }
+
+    private forwardPort(address: string, port: number, deadline: Deadline): Promise<Duplex> {
         return this.retryIfConnectionBroke(deadline, (session) => session.forward(address, port, deadline));
     }
+
+    private readonly startRelay: StartRelay = (login, commandLine, deadline) =>
+        this.retryIfConnectionBroke(deadline, (session) => session.startRelay(commandLine, deadline), login);
 
     /** Closes the connections, even if other operations are using them. */
     close(): void {
         this.connections.close();
+        this.tunnel?.close();
     }
 
     /**
      * A pooled connection may have broken unnoticed since its last use. Nothing has run on the host in that case, so
      * `use` is retried once on a new connection.
      */
-    private async retryIfConnectionBroke<T>(deadline: Deadline, use: (session: SshSession) => Promise<T>): Promise<T> {
-        const session = await this.getSession(deadline);
+    private async retryIfConnectionBroke<T>(
+        deadline: Deadline,
+        use: (session: SshSession) => Promise<T>,
+        connections = this.connections,
+    ): Promise<T> {
+        const session = await this.getSession(deadline, connections);
         try {
             return await use(session);
         } catch (error) {
-            const isBroken =
-                error instanceof ConnectionError && error.retryable && !this.connections.isSessionOpen(session);
+            const isBroken = error instanceof ConnectionError && error.retryable && !connections.isSessionOpen(session);
             if (!isBroken) throw error;
-            return use(await this.getSession(deadline));
+            return use(await this.getSession(deadline, connections));
         }
     }
 
@@ -92,15 +122,17 @@ export class SshEndpoint {
         return { hostKey: expectedKeyFor(this.pinnedFingerprint) };
     }
 
-    private async getSession(deadline: Deadline): Promise<SshSession> {
-        const connect = (): Promise<SshSession> => this.connections.getSession(this.pin, deadline);
+    private async getSession(deadline: Deadline, connections = this.connections): Promise<SshSession> {
+        const connect = (): Promise<SshSession> => connections.getSession(this.pin, deadline);
         // Only a host that has responded during this operation is awaited beyond `dialErrorLimit`.
-        const options = { waits: this.session !== undefined, firstPause: false, deadline } as const;
+        const options = { waits: this.peer !== undefined, firstPause: false, deadline } as const;
         for (;;) {
             const session = await retrying(connect, options);
             // If two first uses race, the first to connect pins the machine for both.
             this.peer ??= session.peer;
-            if (peerKey(session.peer) === peerKey(this.peer)) return (this.session = session);
+            if (peerKey(session.peer) !== peerKey(this.peer)) continue;
+            if (connections === this.connections) this.session = session;
+            return session;
         }
     }
 }
@@ -108,17 +140,35 @@ export class SshEndpoint {
 /** All SSH connections of this process. */
 export class SshPool {
     private readonly connectionsByKey = new Map<string, SharedConnections>();
+    private readonly tunnelsByKey = new Map<string, CommandTunnel>();
     private readonly dialQueues = new Map<string, Queue>();
 
     /** Each operation needs its own endpoint. `pinnedFingerprint`: see SshEndpoint. */
-    endpoint(host: string, connection: Connection, pinnedFingerprint?: string): SshEndpoint {
-        const { proxy, sudoPassword: _, ...sshSettings } = connection;
-        return new SshEndpoint(this.getOrCreateConnections(host, sshSettings, proxy), pinnedFingerprint);
+    endpoint(host: string, connection: BorrowingConnection, pinnedFingerprint?: string): SshEndpoint {
+        const { proxy, tunnel, mayBorrowTunnel = false, sudoPassword: _, ...sshSettings } = connection;
+        const connections = this.getOrCreateConnections(host, sshSettings, proxy);
+        if (tunnel === undefined && !mayBorrowTunnel) return new SshEndpoint(connections, pinnedFingerprint);
+        const commandTunnel = this.getOrCreateTunnel(host, sshSettings, proxy);
+        return new SshEndpoint(connections, pinnedFingerprint, commandTunnel, tunnel === undefined);
     }
 
     /** Closes all connections; the pool can be used again. */
     closeAll(): void {
         for (const connections of this.connectionsByKey.values()) connections.close();
+        for (const tunnel of this.tunnelsByKey.values()) tunnel.close();
+    }
+
+    private getOrCreateTunnel(
+        host: string,
+        sshSettings: SshSettings,
+        proxy: ProxyConnection | undefined,
+    ): CommandTunnel {
+        const key = poolKey(host, sshSettings, proxy);
+        const tunnel =
+            this.tunnelsByKey.get(key) ??
+            new CommandTunnel(host, () => this.createConnections(host, sshSettings, proxy));
+        this.tunnelsByKey.set(key, tunnel);
+        return tunnel;
     }
 
     private getOrCreateConnections(
@@ -142,7 +192,9 @@ export class SshPool {
         if (proxy === undefined)
             return new SharedConnections({ host, sshSettings, openViaBastion: undefined, dialQueue });
         const openViaBastion = (deadline: Deadline): Promise<Duplex> =>
-            new SshEndpoint(this.getOrCreateConnections(proxy.host, proxy, undefined)).forward(host, port, deadline);
+            new SshEndpoint(this.getOrCreateConnections(proxy.host, proxy, undefined))
+                .forward(host, port, deadline)
+                .catch(throwBastionError);
         return new SharedConnections({ host, sshSettings, openViaBastion, dialQueue });
     }
 
@@ -152,6 +204,12 @@ export class SshPool {
         this.dialQueues.set(key, dialQueue);
         return dialQueue;
     }
+}
+
+function throwBastionError(error: unknown): never {
+    if (!(error instanceof ForwardingForbiddenError)) throw error;
+    const advice = ["A bastion host needs port forwarding, even with `connection.tunnel`.", ALLOW_FORWARDING_ADVICE];
+    throw new ForwardingForbiddenError({ ...error.details, advice });
 }
 
 /** Hashed, so that the map's keys contain no credentials. */

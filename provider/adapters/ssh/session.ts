@@ -74,20 +74,54 @@ export class SshSession {
      */
     async exec(commandLine: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
         for (;;) {
-            const releaseSlot = await this.commandSlots.acquire(deadline, () =>
-                this.timeoutError("timed out waiting for a free SSH session", deadline),
+            const command = await this.tryExec(commandLine, deadline, (channel, releaseSlot) =>
+                this.watchCommand(channel, deadline, onAbort, releaseSlot),
             );
-            try {
-                return await this.openChannel(
-                    deadline,
-                    (done) => this.client.exec(commandLine, done),
-                    (channel) => this.watchCommand(channel, deadline, onAbort, releaseSlot),
-                );
-            } catch (error) {
-                releaseSlot();
-                if (!isRefusedSession(error)) throw this.channelError(error);
-                await this.waitForSession(error);
-            }
+            if (command !== undefined) return command;
+        }
+    }
+
+    /**
+     * Starts a command whose channel is used like a port forward, and so outlives the deadline. Returns undefined instead
+     * of waiting for another command's session.
+     */
+    async startRelay(commandLine: string, deadline: Deadline): Promise<RemoteCommand | undefined> {
+        while (this.commandSlots.hasFreeSlot) {
+            const command = await this.tryExec(commandLine, deadline, (channel, releaseSlot) => {
+                channel.stderr.on("error", () => undefined);
+                channel.once("close", releaseSlot);
+                this.watchForward(channel);
+                return { channel, exit: waitForExit(channel) };
+            });
+            if (command !== undefined) return command;
+        }
+        return undefined;
+    }
+
+    /** Returns undefined if sshd has refused the session, and another attempt can succeed. */
+    private async tryExec(
+        commandLine: string,
+        deadline: Deadline,
+        attach: (channel: Channel, releaseSlot: () => void) => RemoteCommand,
+    ): Promise<RemoteCommand | undefined> {
+        const releaseSlot = await this.commandSlots.acquire(deadline, () =>
+            this.timeoutError("timed out waiting for a free SSH session", deadline),
+        );
+        const onClosed = (): void => {
+            this.lastClosedAt = performance.now();
+            releaseSlot();
+        };
+        try {
+            return await this.openChannel(
+                deadline,
+                (done) => this.client.exec(commandLine, done),
+                (channel) => attach(channel, onClosed),
+            );
+        } catch (error) {
+            releaseSlot();
+            if (!isRefusedSession(error)) throw this.channelError(error);
+            await this.waitForSession(error);
+            return undefined;
         }
     }
 
@@ -184,7 +218,6 @@ export class SshSession {
         channel.once("close", () => {
             clearTimeout(timer);
             this.abortOnLoss.delete(abort);
-            this.lastClosedAt = performance.now();
             releaseSlot();
             this.onChannelClosed();
         });

@@ -5,7 +5,7 @@ import { type DecodedCommand, decodeCommand, decodeScript, encodeResult } from "
 import type { SimHost } from "../model/host";
 import { runScript } from "../scripts";
 import { isUnguarded } from "../scripts/guard";
-import { forwardFrom } from "./forwarding";
+import { forwardFrom, serveRelay } from "./forwarding";
 import { type Channel, serveSsh, type Sshd } from "./sshd";
 
 const SUDO_PASSWORD_ATTEMPTS = 3;
@@ -28,6 +28,7 @@ export class SshServer {
             forward: forwardFrom(host.world, host),
             exec: (line, accept, reject) => {
                 host.commandLines.push(line);
+                if (serveRelay(host, line, accept)) return;
                 const decoded = decodeCommand(line);
                 if (decoded !== undefined) return this.execute(accept(), decoded);
                 host.world.events.add("problem", `unknown command: ${line}`, { host: host.name });
