@@ -273,6 +273,8 @@ export interface OperationRecord {
     readonly endsCluster?: boolean;
     /** For a removal, and stored only in the marker: this record has replaced that of an unfinished join. */
     readonly isJoinUnfinished?: true;
+    /** For a removal, and stored only in the marker: k0s was disabled before it began, so that shows no progress. */
+    readonly wasDisabled?: true;
     /**
      * The settings that interrupted joins or reconfigurations may have applied. Stored only in the marker, which only
      * root can read.

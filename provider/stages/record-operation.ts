@@ -15,6 +15,7 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/identity/identity";
+import { wasDisabledBeforeRemoval } from "../decide/removal/finish-removal";
 import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";
@@ -53,10 +54,11 @@ export const recordRemoval = stage(
     (operation: Operation, host: HostOperation | undefined, record: OperationRecord, deadline: Deadline) => {
         const previous = host && ownershipMarkerOf(host.hostFacts)?.operation;
         const isJoinUnfinished = previous?.kind === "add" || previous?.isJoinUnfinished === true;
+        const wasDisabled = host !== undefined && wasDisabledBeforeRemoval(host.hostFacts);
         return writeOperationRecord(
             operation,
             host,
-            { ...record, ...(isJoinUnfinished && { isJoinUnfinished }) },
+            { ...record, ...(isJoinUnfinished && { isJoinUnfinished }), ...(wasDisabled && { wasDisabled }) },
             deadline,
         );
     },
@@ -102,7 +104,13 @@ async function writeOperationRecord(
 ): Promise<void> {
     // Throws if the user has pressed Ctrl-C. After this call, the operation completes despite Ctrl-C.
     beginChange(STAGE);
-    const { settings: _settings, labels: _labels, isJoinUnfinished: _isJoinUnfinished, ...leaseRecord } = record;
+    const {
+        settings: _settings,
+        labels: _labels,
+        isJoinUnfinished: _isJoinUnfinished,
+        wasDisabled: _wasDisabled,
+        ...leaseRecord
+    } = record;
     await operation.heldLock.record(leaseRecord);
     if (host !== undefined) await writeHostMarker(host, record, deadline);
 }

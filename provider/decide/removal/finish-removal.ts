@@ -4,6 +4,7 @@ import type { HostFacts, OperationRecord } from "../../model/host";
 import { wasK0sStopped } from "../health/brief-outage";
 import type { HealthExemptions } from "../health/cluster-health";
 import { ownershipMarkerOf } from "../identity/identity";
+import { k0sUnitOf } from "../identity/scenario";
 import type { RemovePlan } from "../plans/plan-types";
 
 /**
@@ -46,7 +47,14 @@ export function isActiveMember({ member, steps, etcdMember }: Membership): boole
 export function hasPassedIrreversibleStep(host: HostFacts | undefined, membership: Membership): boolean {
     const record = host && ownershipMarkerOf(host)?.operation;
     if (record?.kind !== "remove") return false;
-    return wasK0sStopped(host) || (record.removing !== undefined && !isActiveMember(membership));
+    const hasStoppedK0s = wasK0sStopped(host) && record.wasDisabled !== true;
+    return hasStoppedK0s || (record.removing !== undefined && !isActiveMember(membership));
+}
+
+/** True if k0s is disabled, and no interrupted removal has done that. */
+export function wasDisabledBeforeRemoval(host: HostFacts): boolean {
+    const record = ownershipMarkerOf(host)?.operation;
+    return k0sUnitOf(host)?.enabled === false && (record?.kind !== "remove" || record.wasDisabled === true);
 }
 
 /**

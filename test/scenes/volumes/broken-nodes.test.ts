@@ -77,6 +77,8 @@ describeScenes("a broken node with a local volume", __filename, [
         start: { ...start, args: { pool: { hooks: { beforeRemove: ["echo remove"] } } } },
         async play(scene) {
             await stopK0s(scene, "w1", PAIR);
+            // A removal disables k0s too, but here that must not count as its irreversible step.
+            (scene.sim.getHost("w1").units.installed ?? assert.fail()).enabled = false;
             const { files } = scene.sim.getHost("c1");
             const change = shrunkWith({ rules: [{ volumes: "recreate", synced: ["test -e /synced"] }] });
             assert.match(await scene.tryUp(change), /synced\[0\] exits with 1 for default\/db-1.*Nothing was changed/s);
