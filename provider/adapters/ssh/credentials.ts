@@ -7,6 +7,9 @@ import { readPrivateKey } from "./private-key";
 
 export type SshSettings = Omit<Connection, "proxy" | "sudoPassword" | "tunnel">;
 
+/** With the defaults or the OpenSSH configuration applied. */
+export type ResolvedSettings = SshSettings & { readonly user: string; readonly port: number };
+
 /** The keys and the agent that the local machine provides for a host. */
 export interface Identities {
     readonly keys: readonly { readonly path: string; readonly key: ParsedKey }[];
@@ -32,6 +35,11 @@ export interface Credentials {
     /** The names of the methods, in the order in which they are tried, for error messages. */
     readonly methodNames: readonly string[];
     readonly skipped: Identities["skipped"];
+}
+
+interface LabelledKey {
+    readonly label: string;
+    readonly key: ParsedKey;
 }
 
 interface AuthOption {
@@ -86,23 +94,35 @@ function listAuthOptions(
     environment: NodeJS.ProcessEnv,
     identities: Identities,
 ): AuthOption[] {
-    const { user: username, privateKey, privateKeyPassword, agentSocketPath, password } = settings;
-    const options: AuthOption[] = [];
-    if (privateKey !== undefined) {
-        const source = { host, name: "connection.privateKey", passphraseName: "privateKeyPassword" };
-        options.push(publicKeyOption("private key", username, requireKey(privateKey, privateKeyPassword, source)));
-    }
-    if (environment[KEY_VARIABLE]) {
-        const source = { host, name: KEY_VARIABLE, passphraseName: PASSPHRASE_VARIABLE };
-        const key = requireKey(environment[KEY_VARIABLE], environment[PASSPHRASE_VARIABLE] || undefined, source);
-        options.push(publicKeyOption(`key in ${KEY_VARIABLE}`, username, key));
-    }
+    const { user: username, agentSocketPath, password } = settings;
+    const options = readSuppliedKeys(settings, host, environment).map(({ label, key }) =>
+        publicKeyOption(label, username, key),
+    );
     options.push(...identities.keys.map(({ path, key }) => publicKeyOption(path, username, key)));
     if (agentSocketPath !== undefined) options.push({ label: AGENT_LABEL, methods: ["agent"] });
     if (password !== undefined) options.push({ label: "password", methods: PASSWORD_METHODS });
     if (agentSocketPath === undefined && identities.agent !== undefined)
         options.push({ label: AGENT_LABEL, methods: [{ type: "agent", username, agent: identities.agent }] });
     return options;
+}
+
+/** The connection's key, and then the environment's. Throws an InputError if one is unreadable. */
+export function readSuppliedKeys(
+    { privateKey, privateKeyPassword }: SshSettings,
+    host: string,
+    environment = process.env,
+): LabelledKey[] {
+    const keys: LabelledKey[] = [];
+    if (privateKey !== undefined) {
+        const source = { host, name: "connection.privateKey", passphraseName: "privateKeyPassword" };
+        keys.push({ label: "private key", key: requireKey(privateKey, privateKeyPassword, source) });
+    }
+    if (environment[KEY_VARIABLE]) {
+        const source = { host, name: KEY_VARIABLE, passphraseName: PASSPHRASE_VARIABLE };
+        const key = requireKey(environment[KEY_VARIABLE], environment[PASSPHRASE_VARIABLE] || undefined, source);
+        keys.push({ label: `key in ${KEY_VARIABLE}`, key });
+    }
+    return keys;
 }
 
 function publicKeyOption(label: string, username: string, key: ParsedKey): AuthOption {

@@ -1,11 +1,10 @@
 import { ConnectionError, type ErrorDetails, InputError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
-import { AGENT_LABEL, type Credentials, KEY_VARIABLE } from "./credentials";
+import { AGENT_LABEL, type Credentials, KEY_VARIABLE, type ResolvedSettings } from "./credentials";
 import { LateKeyError } from "./late-authorized-key";
 import { AlgorithmOffers } from "./algorithm-offers";
 import { ProxyError } from "./openssh/proxy";
 import { InteractivePrompts } from "./interactive-prompts";
-import type { Route } from "./route";
 
 /** sshd's message when it disconnects at `MaxAuthTries` (default 6), before the client has tried every method. */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
@@ -30,7 +29,7 @@ export class DialFailureDiagnoser {
 
     constructor(
         private readonly host: string,
-        private readonly sshSettings: Route["sshSettings"],
+        private readonly sshSettings: ResolvedSettings,
         private readonly credentials: Credentials,
         /** The host may be new and still be installing its authorized key, so a rejected login may be retried. */
         private readonly mayKeyBePending: boolean,
@@ -109,26 +108,33 @@ export class DialFailureDiagnoser {
         return this.connectionError(what, { advice, retryable: kind === "exited" });
     }
 
-    private authenticationError(cause: Error): ConnectionError {
-        const { methodNames, skipped } = this.credentials;
+    /** The host has responded, and has rejected every credential. */
+    rejectedLoginError({
+        advice,
+        ...details
+    }: Pick<ErrorDetails, "output" | "cause"> & { readonly advice: string }): ConnectionError {
         const { unansweredPrompt } = this.prompts;
         const promptNote =
             unansweredPrompt === undefined
                 ? ""
                 : `; the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
+        const error = this.connectionError(
+            `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})${promptNote}`,
+            { ...details, advice: `${advice} ${ROTATED_KEY_ADVICE}`, retryable: false },
+        );
+        return this.mayKeyBePending ? new LateKeyError(error.details) : error;
+    }
+
+    private authenticationError(cause: Error): ConnectionError {
+        const { methodNames, skipped } = this.credentials;
         const agentNote = methodNames.includes(AGENT_LABEL)
             ? " Certificates and FIDO keys in an agent are not supported."
             : "";
-        const error = this.connectionError(
-            `authentication failed for user ${this.sshSettings.user} (tried: ${methodNames.join(", ")})${promptNote}`,
-            {
-                advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agentNote} ${ROTATED_KEY_ADVICE}`,
-                output: skipped.length === 0 ? undefined : skipped.join("\n"),
-                retryable: false,
-                cause,
-            },
-        );
-        return this.mayKeyBePending ? new LateKeyError(error.details) : error;
+        return this.rejectedLoginError({
+            advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agentNote}`,
+            output: skipped.length === 0 ? undefined : skipped.join("\n"),
+            cause,
+        });
     }
 
     /** Not retryable, because the offered algorithms will not change. */

@@ -11,6 +11,7 @@ import { Client } from "ssh2";
 import { type Deadline, timerDelay } from "../../basics/deadline";
 import { ConnectionError, HostKeyError, messageOf, MkeError, type OtherMachineError } from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
+import { SSH_KEEPALIVE } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
 import {
     KEY_TYPES,
@@ -27,10 +28,6 @@ import { shouldRetryRejectedLogin, pauseAfterRejection, LateKeyError } from "./l
 import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
 import type { LoginRequest, Transport } from "./transport";
-
-/** A dead connection is noticed after three unanswered probes. */
-export const KEEPALIVE_INTERVAL = 10_000;
-export const KEEPALIVE_COUNT = 3;
 
 /** Milliseconds between attempts, as in pulumi-command. */
 const FIRST_PAUSE = 100;
@@ -245,8 +242,8 @@ class DialAttempt {
             ...this.route.credentials.config,
             sock: socket,
             algorithms: { serverHostKey: algorithmsFor(keyTypes) as never },
-            keepaliveInterval: KEEPALIVE_INTERVAL,
-            keepaliveCountMax: KEEPALIVE_COUNT,
+            keepaliveInterval: SSH_KEEPALIVE.interval,
+            keepaliveCountMax: SSH_KEEPALIVE.count,
             // Disable ssh2's timeout. The timer in `connect` replaces it, and also covers DNS and TCP.
             readyTimeout: 0,
             hostVerifier: (key: Buffer) =>

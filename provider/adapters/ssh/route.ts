@@ -2,7 +2,7 @@ import type { TcpNetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
-import { type Credentials, resolveCredentials, type SshSettings } from "./credentials";
+import { type Credentials, type ResolvedSettings, resolveCredentials, type SshSettings } from "./credentials";
 import { expandTokens, readConfig } from "./openssh/config";
 import { readIdentities } from "./openssh/identities";
 import { jumpArguments } from "./openssh/jump";
@@ -17,7 +17,7 @@ export type OpenStream = (deadline: Deadline) => Promise<Duplex>;
 export interface Route {
     /** The name or address to connect to. Differs from `host` if that is an alias. */
     readonly hostName: string;
-    readonly sshSettings: SshSettings & { readonly user: string; readonly port: number };
+    readonly sshSettings: ResolvedSettings;
     readonly credentials: Credentials;
     /** Undefined for a direct TCP connection. */
     readonly openStream: OpenStream | undefined;
@@ -27,6 +27,9 @@ export interface Route {
     /** Undefined for the built-in client. */
     readonly startLogin?: StartLogin;
 }
+
+/** Loaded lazily, because most programs use the built-in client. */
+const loadClient = () => require("./openssh/client") as typeof import("./openssh/client");
 
 /** Called for every new connection, so that an edited configuration or a rotated key takes effect at once. */
 export async function resolveRoute(
@@ -48,9 +51,19 @@ export async function resolveRoute(
     const settings = openSsh === true ? {} : openSsh;
     const config = await readConfig(host, connection, settings, deadline);
     const sshSettings = { ...connection, user: config.user, port: config.port };
-    const credentials = resolveCredentials(sshSettings, host, process.env, await readIdentities(config, deadline));
     const knownHost = connection.hostKey === undefined ? await readKnownHost(config, deadline) : undefined;
-    const route = { hostName: config.hostName, sshSettings, credentials, knownHost };
+    const login =
+        settings.client === true
+            ? await loadClient().prepareClient({ connection, settings, config, knownHost }, deadline)
+            : {
+                  credentials: resolveCredentials(
+                      sshSettings,
+                      host,
+                      process.env,
+                      await readIdentities(config, deadline),
+                  ),
+              };
+    const route = { hostName: config.hostName, sshSettings, knownHost, ...login };
     if (config.proxyJump !== undefined) {
         const args = await jumpArguments(config, config.proxyJump, settings, deadline);
         return { ...route, openStream: proxyJump(config.proxyJump, args) };

@@ -24,6 +24,8 @@ export interface HostConfig {
     readonly knownHostsFiles: string;
     /** `true`, `false`, `ask` or `accept-new`. */
     readonly strictHostKeyChecking: string | undefined;
+    /** Any other setting, by its name in lower case. Undefined if it is unset or "none". */
+    readonly getValue: (name: string) => string | undefined;
 }
 
 type Overrides = Pick<Connection, "user" | "port">;
@@ -57,8 +59,8 @@ export async function readConfig(
         );
     if (getValue("proxyusefdpass") === "yes" && getValue("proxycommand") !== undefined)
         throw unsupportedOptionError("ProxyUseFdpass", "no");
-    if (getValue("revokedhostkeys") !== undefined) throw unsupportedOptionError("RevokedHostKeys", "none");
-    if (getValue("knownhostscommand") !== undefined) throw unsupportedOptionError("KnownHostsCommand", "none");
+    for (const name of settings.client === true ? [] : ["RevokedHostKeys", "KnownHostsCommand"])
+        if (getValue(name.toLowerCase()) !== undefined) throw unsupportedOptionError(name, "none");
     return {
         alias: host,
         hostName: getValues("hostname")[0] ?? host,
@@ -72,22 +74,31 @@ export async function readConfig(
         hostKeyAlias: getValue("hostkeyalias"),
         knownHostsFiles: [...getValues("userknownhostsfile"), ...getValues("globalknownhostsfile")].join(" "),
         strictHostKeyChecking: getValue("stricthostkeychecking"),
+        getValue,
     };
 }
 
+export function queryArguments(host: string, overrides: Overrides, settings: OpenSshSettings): string[] {
+    return ["-G", "-T", ...hostArguments(host, overrides, settings)];
+}
+
 /**
- * The arguments for `ssh -G`. The host and user names are validated here, because `ssh -G` itself passes them to the
+ * The last arguments for `ssh`. The host and user names are validated here, because even `ssh -G` passes them to the
  * shell of a `Match exec`.
  */
-export function queryArguments(host: string, { user, port }: Overrides, settings: OpenSshSettings): string[] {
+export function hostArguments(host: string, { user, port }: Overrides, settings: OpenSshSettings): string[] {
     const { identityFile, options = {} } = settings;
-    const args = ["-G", "-T", ...configArguments(settings)];
+    const args = configArguments(settings);
     if (user !== undefined) args.push("-l", requireShellSafe(user, host));
     if (port !== undefined) args.push("-p", String(port));
-    // Unlike -i, this keeps a missing file in the list, so that an authentication error can name it.
-    if (identityFile !== undefined) args.push("-o", `IdentityFile="${identityFile.replace(/["\\]/g, "\\$&")}"`);
+    if (identityFile !== undefined) args.push("-o", identityFileOption(identityFile));
     for (const [name, value] of Object.entries(options)) args.push("-o", `${name}=${value}`);
     return [...args, "--", requireShellSafe(host, host)];
+}
+
+/** Unlike -i, this keeps a missing file in the list, so that an authentication error can name it. */
+export function identityFileOption(path: string): string {
+    return `IdentityFile="${path.replace(/["\\]/g, "\\$&")}"`;
 }
 
 export function configArguments({ configFile }: OpenSshSettings): string[] {

@@ -42,7 +42,7 @@ async function readKeyFile(path: string): Promise<KeyParseResult> {
     return { unusable: `is encrypted or unsupported (use an SSH agent or ${PASSPHRASE_VARIABLE})` };
 }
 
-function agentSocket({ identityAgent = "SSH_AUTH_SOCK" }: HostConfig): string | undefined {
+export function agentSocket({ identityAgent = "SSH_AUTH_SOCK" }: HostConfig): string | undefined {
     if (identityAgent === "none") return undefined;
     const isVariable = identityAgent === "SSH_AUTH_SOCK" || identityAgent.startsWith("$");
     return isVariable ? process.env[identityAgent.replace(/[${}]/g, "")] || undefined : expandHome(identityAgent);

@@ -35,6 +35,11 @@ export class KnownHost {
             : KEY_TYPES.filter((type) => this.keys.some((key) => key.type === type));
     }
 
+    /** True if a certificate authority is listed for the host. Only `ssh` can verify its certificates. */
+    get hasAuthority(): boolean {
+        return [...this.entries, ...this.entriesWithoutPort].some(({ marker }) => marker === "@cert-authority");
+    }
+
     /** Returns an error if known_hosts rejects the key that the host presented. */
     errorForKey({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);

@@ -1,0 +1,74 @@
+/** `connection.openSsh.client`: the local `ssh` logs in. Loaded only for connections that have this input. */
+import { isIPv6, type TcpNetConnectOpts } from "node:net";
+import { networkInterfaces } from "node:os";
+import type { Deadline } from "../../../../basics/deadline";
+import { omitUndefined } from "../../../../basics/omit-undefined";
+import type { OpenSshSettings } from "../../../../model/inputs";
+import { type Credentials, PASSPHRASE_VARIABLE, readSuppliedKeys, type SshSettings } from "../../credentials";
+import type { StartLogin } from "../../transport";
+import { type HostConfig, hostArguments } from "../config";
+import { agentSocket, readIdentities } from "../identities";
+import type { KnownHost } from "../known-hosts";
+import { configError } from "../tool";
+import { localFault } from "./failure";
+import { mayTrustCertificate } from "./host-keys";
+import { Master } from "./master";
+
+export interface ClientTarget {
+    readonly connection: SshSettings;
+    readonly settings: OpenSshSettings;
+    readonly config: HostConfig;
+    readonly knownHost: KnownHost | undefined;
+}
+
+/** The parts of a `Route` that depend on the client. */
+export interface ClientRoute {
+    readonly credentials: Credentials;
+    readonly knownHost: KnownHost | undefined;
+    readonly socketOptions: Pick<TcpNetConnectOpts, "family" | "localAddress" | "noDelay">;
+    readonly startLogin: StartLogin;
+}
+
+export async function prepareClient(target: ClientTarget, deadline: Deadline): Promise<ClientRoute> {
+    const { connection, settings, config, knownHost } = target;
+    const host = config.alias;
+    if (process.platform === "win32") throw localFault(host, "OpenSSH for Windows cannot share a connection");
+    const suppliedKeys = readSuppliedKeys(connection, host);
+    // `ssh` could get an IdentityFile's passphrase only by prompting.
+    const decryptedKeys = process.env[PASSPHRASE_VARIABLE] ? (await readIdentities(config, deadline)).keys : [];
+    const masterSettings = {
+        config,
+        knownHost,
+        hostArguments: hostArguments(host, connection, settings),
+        keys: [...suppliedKeys, ...decryptedKeys].map(({ key }) => key),
+        userAgent: connection.agentSocketPath ?? agentSocket(config),
+    };
+    const methodNames = [...suppliedKeys.map(({ label }) => label), "the identities of `ssh`"];
+    return {
+        credentials: { config: {}, methodNames, skipped: [] },
+        // With a known host, dial.ts requests only the types of its plain keys.
+        knownHost: mayTrustCertificate(masterSettings) ? undefined : knownHost,
+        socketOptions: socketOptions(config),
+        startLogin: (request) => {
+            const master = new Master(masterSettings, request);
+            master.start();
+            return () => master.stop();
+        },
+    };
+}
+
+/** The settings that `ssh` would apply to a socket of its own. */
+function socketOptions(config: HostConfig): ClientRoute["socketOptions"] {
+    const family = { inet: 4, inet6: 6 }[config.getValue("addressfamily") ?? ""];
+    const wantsIpv6 = family === 6 || isIPv6(config.hostName);
+    const localAddress = config.getValue("bindaddress") ?? interfaceAddress(config, wantsIpv6 ? "IPv6" : "IPv4");
+    return { noDelay: true, ...omitUndefined({ family, localAddress }) };
+}
+
+function interfaceAddress({ alias, getValue }: HostConfig, family: "IPv4" | "IPv6"): string | undefined {
+    const name = getValue("bindinterface");
+    if (name === undefined) return undefined;
+    const address = networkInterfaces()[name]?.find((entry) => entry.family === family && !entry.scopeid)?.address;
+    if (address !== undefined) return address;
+    throw configError(alias, `BindInterface ${name} has no ${family} address`, "Correct the OpenSSH configuration.");
+}
