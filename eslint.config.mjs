@@ -41,6 +41,7 @@ export default tseslint.config(
                 "provider/inputs/check.ts",
             ],
             "provider/preview/review.ts",
+            "provider/adapters/ssh/route.ts",
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },
     },

@@ -27,7 +27,8 @@ import { DialFailureDiagnoser, type DialLimit, unreachableAdvice } from "./dial-
 import { shouldRetryRejectedLogin, pauseAfterRejection, LateKeyError } from "./late-authorized-key";
 import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
-import type { LoginRequest, Transport } from "./transport";
+import type { LoginRequest } from "./login";
+import type { Transport } from "./transport";
 
 /** Milliseconds between attempts, as in pulumi-command. */
 const FIRST_PAUSE = 100;

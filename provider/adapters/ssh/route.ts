@@ -8,7 +8,7 @@ import { readIdentities } from "./openssh/identities";
 import { jumpArguments } from "./openssh/jump";
 import { type KnownHost, readKnownHost } from "./openssh/known-hosts";
 import { proxyCommand, proxyJump } from "./openssh/proxy";
-import type { StartLogin } from "./transport";
+import type { StartLogin } from "./login";
 
 /** Opens the stream that carries one connection attempt. */
 export type OpenStream = (deadline: Deadline) => Promise<Duplex>;

@@ -16,6 +16,7 @@ import { ConnectionError, ForwardingForbiddenError, TunnelError } from "../../..
 import type { BorrowingConnection } from "../../../provider/model/options/borrowed-access";
 import { skipWithout } from "../../world/support/prerequisites";
 import { freePort, listenOnLoopback } from "../../world/support/server-process";
+import { isolatedOpenSsh } from "../../world/support/ssh-clients";
 import { FaultyProxy, SSHD_PREREQUISITES, TestSshd, TestUser, USER_PREREQUISITES } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
@@ -30,6 +31,7 @@ const BLACK_HOLE = `const server = require("node:net").createServer().listen({ h
 
 const CLIENTS: Readonly<Record<string, Partial<BorrowingConnection>>> = {
     "the built-in client": {},
+    "the local ssh": { openSsh: isolatedOpenSsh() },
 };
 
 for (const [clientName, client] of Object.entries(CLIENTS))

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import dns from "node:dns";
+import { buffer } from "node:stream/consumers";
 import { install } from "@sinonjs/fake-timers";
-import { after, before, describe, it } from "mocha";
+import { after, before, it } from "mocha";
 import { type SshEndpoint, SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { Deadline } from "../../../provider/basics/deadline";
 import {
@@ -15,6 +17,7 @@ import { newSshKey } from "../../world/support/ssh-key";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
 import { freePort } from "../../world/support/server-process";
 import { skipWithout } from "../../world/support/prerequisites";
+import { describeWithBothClients, isolatedOpenSsh } from "../../world/support/ssh-clients";
 import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
@@ -24,14 +27,14 @@ function escaped(text: string): string {
     return text.replace(/[+/.]/g, "\\$&");
 }
 
-describe("SSH connections to a real sshd", () => {
+describeWithBothClients("SSH connections to a real sshd", (client) => {
     let sshd: TestSshd;
     let stop = (): void => undefined;
     const pool = new SshPool();
 
     before(async function () {
         skipWithout(this, ...SSHD_PREREQUISITES);
-        sshd = await TestSshd.start();
+        sshd = await TestSshd.start({ client });
         stop = () => sshd.stop();
     });
 
@@ -64,7 +67,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("refuse another host key, by text and by fingerprint, without retrying", async () => {
-        const other = await TestSshd.start();
+        const other = await TestSshd.start({ client });
         try {
             for (const hostKey of [other.hostKey("ed25519"), other.hostKeyFingerprint("rsa")]) {
                 await assert.rejects(fingerprint({ hostKey, dialErrorLimit: -1 }), (error: Error) => {
@@ -80,7 +83,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("reject a host key that differs from the pinned one, until the pin is dropped", async () => {
-        const other = await TestSshd.start();
+        const other = await TestSshd.start({ client });
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection(), other.hostKeyFingerprint("ed25519"));
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
@@ -114,19 +117,21 @@ describe("SSH connections to a real sshd", () => {
 
     it("fall back to the environment's key or agent if the given key is rejected", async () => {
         const old = newSshKey();
+        const withAgent =
+            client.openSsh === undefined ? {} : { openSsh: isolatedOpenSsh({ IdentityAgent: "SSH_AUTH_SOCK" }) };
         const agent = await TestAgent.start(newSshKey(), sshd.key());
         try {
             await assert.rejects(fingerprint({ privateKey: old }), /authentication failed for user root/);
             for (const environment of [
                 { SSH_AUTH_SOCK: agent.socket },
-                { PULUMI_MKE_PRIVATE_KEY: sshd.key() },
+                { PULUMI_MKE_PRIVATE_KEY: sshd.key(), SSH_AUTH_SOCK: "" },
                 {
                     PULUMI_MKE_PRIVATE_KEY: sshd.key("locked"),
                     PULUMI_MKE_PRIVATE_KEY_PASSWORD: "open sesame",
                     SSH_AUTH_SOCK: "/nowhere",
                 },
             ]) {
-                const found = await withEnvironment(environment, () => fingerprint({ privateKey: old }));
+                const found = await withEnvironment(environment, () => fingerprint({ privateKey: old, ...withAgent }));
                 assert.match(found, /^SHA256:/);
             }
         } finally {
@@ -141,7 +146,10 @@ describe("SSH connections to a real sshd", () => {
             await assert.rejects(refused, (error: Error) => {
                 assert.ok(error instanceof ConnectionError);
                 assert.equal(error.retryable, false);
-                assert.match(error.message, /authentication failed for user root \(tried: private key, SSH agent\)/);
+                assert.match(
+                    error.message,
+                    /authentication failed for user root \(tried: private key, (SSH agent|the identities of `ssh`)\)/,
+                );
                 return true;
             });
         } finally {
@@ -156,7 +164,10 @@ describe("SSH connections to a real sshd", () => {
         await assert.rejects(own.endpoint(HOST, login).hostKeyFingerprint(soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
             assert.equal(error.retryable, false);
-            assert.match(error.message, /authentication failed for user no-such-user \(tried: password/);
+            assert.match(
+                error.message,
+                /authentication failed for user no-such-user \(tried: (password|the identities)/,
+            );
             assert.ok(!error.message.includes("secret-word"));
             return true;
         });
@@ -195,7 +206,7 @@ describe("SSH connections to a real sshd", () => {
         const connecting = own.endpoint(HOST, login).hostKeyFingerprint(soon());
         // The late server has its own authorized keys: being refused by it proves that it was reached.
         const refused = assert.rejects(connecting, /authentication failed for user root/);
-        const late = await TestSshd.start({ config: [`Port ${port}`, "ListenAddress 127.0.0.1"] });
+        const late = await TestSshd.start({ client, config: [`Port ${port}`, "ListenAddress 127.0.0.1"] });
         try {
             await refused;
         } finally {
@@ -204,22 +215,23 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("go through a bastion, each with its own host key", async () => {
-        const bastion = await TestSshd.start();
-        try {
-            const proxy = { ...bastion.connection({ hostKey: bastion.hostKey("ed25519") }), host: HOST };
-            assert.equal(
-                await fingerprint({ proxy, hostKey: sshd.hostKey("ed25519") }),
-                sshd.hostKeyFingerprint("ed25519"),
-            );
-            const wrong = { proxy, hostKey: bastion.hostKey("ed25519") };
-            await assert.rejects(fingerprint(wrong), HostKeyError);
-            const wrongProxy = { ...proxy, hostKey: sshd.hostKey("ed25519") };
-            await assert.rejects(fingerprint({ proxy: wrongProxy }), HostKeyError);
-        } finally {
-            bastion.stop();
-        }
-    });
+    if (client.openSsh === undefined)
+        it("go through a bastion, each with its own host key", async () => {
+            const bastion = await TestSshd.start({ client });
+            try {
+                const proxy = { ...bastion.connection({ hostKey: bastion.hostKey("ed25519") }), host: HOST };
+                assert.equal(
+                    await fingerprint({ proxy, hostKey: sshd.hostKey("ed25519") }),
+                    sshd.hostKeyFingerprint("ed25519"),
+                );
+                const wrong = { proxy, hostKey: bastion.hostKey("ed25519") };
+                await assert.rejects(fingerprint(wrong), HostKeyError);
+                const wrongProxy = { ...proxy, hostKey: sshd.hostKey("ed25519") };
+                await assert.rejects(fingerprint({ proxy: wrongProxy }), HostKeyError);
+            } finally {
+                bastion.stop();
+            }
+        });
 
     it("are shared by all who use the same host and login", async () => {
         const link = await FaultyProxy.to(sshd.port);
@@ -269,7 +281,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("stay pinned to the first machine across reconnects", async () => {
-        const other = await TestSshd.start();
+        const other = await TestSshd.start({ client });
         const link = await FaultyProxy.to(sshd.port);
         try {
             const login = sshd.connection({ port: link.port, dialErrorLimit: -1 });
@@ -325,12 +337,32 @@ describe("SSH connections to a real sshd", () => {
             void endpoint.exec("sleep 60", soon(), resolve).then(() => link.dropConnections());
         });
         const error = await aborted;
-        assert.ok(error instanceof ConnectionError && error.retryable);
+        assert.ok(error instanceof ConnectionError && error.retryable && error.dropped);
         const { exit, channel } = await endpoint.exec("true", soon(), () => undefined);
         channel.resume();
         assert.equal((await exit).code, 0);
         endpoint.close();
         link.close();
+    });
+
+    it("carry more data than a channel's window in both directions, and keep stderr apart", async () => {
+        const data = randomBytes(6 * 1024 * 1024);
+        const endpoint = pool.endpoint(HOST, sshd.connection());
+        const command = "head -c 3000000 /dev/zero >&2; cat; exit 255";
+        const { channel, exit } = await endpoint.exec(command, soon(), () => undefined);
+        const outputs = Promise.all([buffer(channel), buffer(channel.stderr)]);
+        channel.end(data);
+        const [stdout, stderr] = await outputs;
+        assert.ok(stdout.equals(data));
+        assert.equal(stderr.length, 3_000_000);
+        assert.deepEqual(await exit, { code: 255, signal: undefined });
+    });
+
+    it("report the signal that ended a command", async () => {
+        const endpoint = pool.endpoint(HOST, sshd.connection());
+        const { channel, exit } = await endpoint.exec("kill -KILL $$", soon(), () => undefined);
+        channel.resume();
+        assert.deepEqual(await exit, { code: undefined, signal: "SIGKILL" });
     });
 
     it("end a command at its deadline", async () => {
@@ -344,7 +376,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("run many commands with eight channels, and with fewer where the server allows fewer", async () => {
-        const narrow = await TestSshd.start({ config: ["MaxSessions 3"] });
+        const narrow = await TestSshd.start({ client, config: ["MaxSessions 3"] });
         try {
             for (const server of [sshd, narrow]) {
                 const endpoint = pool.endpoint(HOST, server.connection());
@@ -364,8 +396,8 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("run commands in sequence if the server allows one session, and report a server that allows none @long", async () => {
-        const single = await TestSshd.start({ config: ["MaxSessions 1"] });
-        const none = await TestSshd.start({ config: ["MaxSessions 0"] });
+        const single = await TestSshd.start({ client, config: ["MaxSessions 1"] });
+        const none = await TestSshd.start({ client, config: ["MaxSessions 0"] });
         try {
             const endpoint = pool.endpoint(HOST, single.connection());
             const run = async (code: number): Promise<number | undefined> => {
@@ -388,7 +420,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("forward ports, and tell refused from forbidden", async () => {
-        const strict = await TestSshd.start({ config: ["AllowTcpForwarding no"] });
+        const strict = await TestSshd.start({ client, config: ["AllowTcpForwarding no"] });
         try {
             const stream = await pool.endpoint(HOST, sshd.connection()).forward(HOST, sshd.port, soon());
             const banner = await new Promise<Buffer>((resolve) => stream.once("data", resolve));

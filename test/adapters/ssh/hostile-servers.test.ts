@@ -4,24 +4,25 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { install } from "@sinonjs/fake-timers";
-import { after, afterEach, before, describe, it } from "mocha";
+import { after, afterEach, before, it } from "mocha";
 import { type SshEndpoint, SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { ConnectionError } from "../../../provider/basics/errors";
 import { skipWithout } from "../../world/support/prerequisites";
+import { describeWithBothClients } from "../../world/support/ssh-clients";
 import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { NEWEST_SSHD } from "../../world/support/sshd-version";
 import { soon } from "../host/over-sshd";
 
 const HOST = "127.0.0.1";
 
-describe("a misbehaving SSH server", () => {
+describeWithBothClients("a misbehaving SSH server", (client) => {
     let sshd: TestSshd;
     const pool = new SshPool();
     const ends: (() => unknown)[] = [];
 
     before(async function () {
         skipWithout(this, ...SSHD_PREREQUISITES);
-        sshd = await TestSshd.start();
+        sshd = await TestSshd.start({ client });
     });
     afterEach(() => {
         pool.closeAll();
@@ -30,7 +31,7 @@ describe("a misbehaving SSH server", () => {
     after(() => sshd.stop());
 
     async function started(...config: string[]): Promise<TestSshd> {
-        const server = await TestSshd.start({ config });
+        const server = await TestSshd.start({ client, config });
         ends.push(() => server.stop());
         return server;
     }
@@ -120,53 +121,63 @@ describe("a misbehaving SSH server", () => {
         assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*MaxStartups/);
     });
 
-    it("is detected if it vanishes or its responses are dropped during a command", async () => {
+    // `ssh` sends its probes in real time.
+    const tag = client.openSsh === undefined ? "" : " @long";
+    it(`is detected if it vanishes or its responses are dropped during a command${tag}`, async () => {
         const way = await link();
-        const clock = install({ toFake: ["setInterval", "clearInterval"] });
+        const clock = client.openSsh ? undefined : install({ toFake: ["setInterval", "clearInterval"] });
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection({ port: way.port }));
             const { broken } = await running(endpoint);
             way.dropResponses();
-            clock.tick(40_000);
+            clock?.tick(40_000);
             assert.equal(await failure(broken), `using the SSH connection on ${HOST}: the host stopped responding`);
             await works(endpoint);
         } finally {
-            clock.uninstall();
+            clock?.uninstall();
         }
     });
 
-    it("is reported if its bastion dies during a command, and is reached again afterwards", async () => {
-        const way = await link();
-        const proxy = { ...sshd.connection({ port: way.port }), host: HOST };
-        const endpoint = pool.endpoint(HOST, sshd.connection({ proxy }));
-        const { broken } = await running(endpoint);
-        way.dropConnections();
-        assert.match(
-            await failure(broken),
-            /^using the SSH connection on 127\.0\.0\.1: lost the connection to bastion host 127\.0\.0\.1: the connection was closed$/,
-        );
-        await works(endpoint);
-    });
+    if (client.openSsh === undefined)
+        it("is reported if its bastion dies during a command, and is reached again afterwards", async () => {
+            const way = await link();
+            const proxy = { ...sshd.connection({ port: way.port }), host: HOST };
+            const endpoint = pool.endpoint(HOST, sshd.connection({ proxy }));
+            const { broken } = await running(endpoint);
+            way.dropConnections();
+            assert.match(
+                await failure(broken),
+                /^using the SSH connection on 127\.0\.0\.1: lost the connection to bastion host 127\.0\.0\.1: the connection was closed$/,
+            );
+            await works(endpoint);
+        });
 
     it("is reached by an IPv6 address, also with a zone", async function () {
         skipWithout(this, "IPv6");
         const server = await started("ListenAddress ::1");
-        for (const host of ["::1", "::1%lo"]) await works(pool.endpoint(host, server.connection()));
+        // `openSsh` refuses a percent sign in a host name.
+        for (const host of client.openSsh ? ["::1"] : ["::1", "::1%lo"])
+            await works(pool.endpoint(host, server.connection()));
     });
 
-    it("that offers only ML-KEM is reached from Node.js 24.7 on, and is reported before", async function () {
-        skipWithout(this, "sshd with ML-KEM");
-        const server = await TestSshd.start({ config: ["KexAlgorithms mlkem768x25519-sha256"], program: NEWEST_SSHD });
-        ends.push(() => server.stop());
-        const handshake = pool.endpoint(HOST, server.connection()).hostKeyFingerprint(soon());
-        if (process.versions.node.localeCompare("24.7", "en", { numeric: true }) >= 0) await handshake;
-        else assert.match(await failure(handshake), /no matching key exchange: the host offers mlkem768/);
-    });
+    if (client.openSsh === undefined)
+        it("that offers only ML-KEM is reached from Node.js 24.7 on, and is reported before", async function () {
+            skipWithout(this, "sshd with ML-KEM");
+            const server = await TestSshd.start({
+                client,
+                config: ["KexAlgorithms mlkem768x25519-sha256"],
+                program: NEWEST_SSHD,
+            });
+            ends.push(() => server.stop());
+            const handshake = pool.endpoint(HOST, server.connection()).hostKeyFingerprint(soon());
+            if (process.versions.node.localeCompare("24.7", "en", { numeric: true }) >= 0) await handshake;
+            else assert.match(await failure(handshake), /no matching key exchange: the host offers mlkem768/);
+        });
 
     it("is reported while it penalises failed logins, and is reached afterwards", async function () {
         skipWithout(this, "PerSourcePenalties");
         const config = ["PerSourcePenalties authfail:2s min:1s"];
-        const strict = await TestSshd.start({ config, program: NEWEST_SSHD });
+        const strict = await TestSshd.start({ client, config, program: NEWEST_SSHD });
         ends.push(() => strict.stop());
         const wrong = strict.connection({ privateKey: sshd.key() });
         assert.match(
@@ -225,12 +236,13 @@ describe("a misbehaving SSH server", () => {
             /no matching cipher: the host offers aes128-cbc, 3des-cbc; pulumi-mke supports aes128-gcm/,
         ],
     ];
-    it("is reached with few algorithms, or reported with both sides' offers @long", async () => {
-        for (const [what, config, says] of POLICIES) {
-            const server = await started(...config);
-            const endpoint = pool.endpoint(HOST, server.connection());
-            if (says === undefined) await works(endpoint);
-            else assert.match(await failure(works(endpoint)), says, what);
-        }
-    });
+    if (client.openSsh === undefined)
+        it("is reached with few algorithms, or reported with both sides' offers @long", async () => {
+            for (const [what, config, says] of POLICIES) {
+                const server = await started(...config);
+                const endpoint = pool.endpoint(HOST, server.connection());
+                if (says === undefined) await works(endpoint);
+                else assert.match(await failure(works(endpoint)), says, what);
+            }
+        });
 });

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "mocha";
+import { after, before, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { temporaryFolder } from "../../world/support/server-process";
 import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent } from "../../world/support/ssh-agent";
 import { fidoKey } from "../../world/support/ssh-key";
+import { describeWithBothClients } from "../../world/support/ssh-clients";
 import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
@@ -24,7 +25,7 @@ const FORMATS = { OpenSSH: "RFC4716", PEM: "PEM", "PKCS#8": "PKCS8" };
 
 type KeyType = keyof typeof TYPES;
 
-describe("a key that a real sshd knows", () => {
+describeWithBothClients("a key that a real sshd knows", (client) => {
     const folder = temporaryFolder("mke-keys");
     const file = (name: string): string => join(folder.path, name);
     let sshd: TestSshd;
@@ -42,6 +43,7 @@ describe("a key that a real sshd knows", () => {
         chmodSync(folder.path, 0o755);
         make("ca");
         sshd = await TestSshd.start({
+            client,
             config: [
                 `AuthorizedKeysFile ${file("known")}`,
                 `TrustedUserCAKeys ${file("ca.pub")}`,
@@ -118,21 +120,22 @@ describe("a key that a real sshd knows", () => {
         }
     });
 
-    it("is found in an agent next to a certificate and a FIDO key, which are reported as unsupported if they are alone", async () => {
-        make("certified");
-        execFileSync("ssh-keygen", ["-q", "-s", file("ca"), "-I", "me", "-n", "root", file("certified.pub")]);
-        const plain = make("plain");
-        know("plain");
-        await withAgent([fidoKey()], async (agent) => {
-            const env = { ...process.env, SSH_AUTH_SOCK: agent.socket };
-            execFileSync("ssh-add", ["-q", file("certified")], { env, stdio: "pipe" });
-            assert.match(execFileSync("ssh-add", ["-l"], { env, encoding: "utf8" }), /ED25519-SK[^]*ED25519-CERT/);
-            await assert.rejects(
-                logIn({ agentSocketPath: agent.socket }),
-                /authentication failed for user root \(tried: SSH agent\)\n.*Certificates and FIDO keys in an agent are not supported/,
-            );
-            agent.add(plain);
-            await logIn({ agentSocketPath: agent.socket });
+    if (client.openSsh === undefined)
+        it("is found in an agent next to a certificate and a FIDO key, which are reported as unsupported if they are alone", async () => {
+            make("certified");
+            execFileSync("ssh-keygen", ["-q", "-s", file("ca"), "-I", "me", "-n", "root", file("certified.pub")]);
+            const plain = make("plain");
+            know("plain");
+            await withAgent([fidoKey()], async (agent) => {
+                const env = { ...process.env, SSH_AUTH_SOCK: agent.socket };
+                execFileSync("ssh-add", ["-q", file("certified")], { env, stdio: "pipe" });
+                assert.match(execFileSync("ssh-add", ["-l"], { env, encoding: "utf8" }), /ED25519-SK[^]*ED25519-CERT/);
+                await assert.rejects(
+                    logIn({ agentSocketPath: agent.socket }),
+                    /authentication failed for user root \(tried: SSH agent\)\n.*Certificates and FIDO keys in an agent are not supported/,
+                );
+                agent.add(plain);
+                await logIn({ agentSocketPath: agent.socket });
+            });
         });
-    });
 });

@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { after, afterEach, before, beforeEach, describe, it } from "mocha";
+import { after, afterEach, before, beforeEach, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { Deadline } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
 import { skipWithout } from "../../world/support/prerequisites";
 import { TestSshConfig } from "../../world/support/ssh-config";
+import { describeWithBothClients } from "../../world/support/ssh-clients";
 import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { HOST, soon } from "../host/over-sshd";
 
 /** Not retryable: a rejected login must never make the host count as dead (safety.md 25). */
 const REJECTED = { retryable: false, message: /authentication failed for user root/ };
 
-describe("a key that sshd does not accept yet", () => {
+describeWithBothClients("a key that sshd does not accept yet", (client) => {
     let files: TestSshConfig;
     let sshd: TestSshd;
     let link: FaultyProxy;
@@ -22,7 +23,7 @@ describe("a key that sshd does not accept yet", () => {
     before(async function () {
         skipWithout(this, ...SSHD_PREREQUISITES);
         files = new TestSshConfig();
-        sshd = await TestSshd.start({ config: [`AuthorizedKeysFile ${files.path("authorized")}`] });
+        sshd = await TestSshd.start({ client, config: [`AuthorizedKeysFile ${files.path("authorized")}`] });
         stop = () => {
             sshd.stop();
             files.remove();

@@ -23,6 +23,8 @@ export interface SshdOptions {
     readonly keyOptions?: string;
     /** The sshd binary. Default: the system's sshd. */
     readonly program?: string;
+    /** The client that `connection` selects. Default: the built-in one. */
+    readonly client?: Pick<Connection, "openSsh">;
 }
 
 /** An sshd process on a loopback port, with its own keys, configuration and log. */
@@ -31,9 +33,10 @@ export class TestSshd {
         readonly port: number,
         private readonly directory: string,
         private readonly daemon: ChildProcess,
+        private readonly client: SshdOptions["client"],
     ) {}
 
-    static async start({ config = [], keyOptions, program = SSHD }: SshdOptions = {}): Promise<TestSshd> {
+    static async start({ config = [], keyOptions, program = SSHD, client }: SshdOptions = {}): Promise<TestSshd> {
         const directory = mkdtempSync(join(tmpdir(), "mke-sshd-"));
         // sshd reads authorized_keys as the user who logs in.
         chmodSync(directory, 0o755);
@@ -50,7 +53,7 @@ export class TestSshd {
         const port = await freePort();
         writeFileSync(join(directory, "config"), [...config, ...baseConfig(program, directory, port)].join("\n"));
         const args = ["-D", "-E", join(directory, "log"), "-f", join(directory, "config")];
-        const sshd = new TestSshd(port, directory, spawn(program, args, { stdio: "ignore" }));
+        const sshd = new TestSshd(port, directory, spawn(program, args, { stdio: "ignore" }), client);
         await sshd.waitUntilListening().catch((error: unknown) => {
             sshd.stop();
             throw error;
@@ -84,6 +87,7 @@ export class TestSshd {
             privateKey: this.key(),
             dialErrorLimit: 2,
             perDialTimeout: 15,
+            ...this.client,
             ...overrides,
         };
     }

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SSH_KEEPALIVE } from "../../../../model/options/ssh-settings";
 import { KEY_VARIABLE, PASSPHRASE_VARIABLE } from "../../credentials";
-import type { LoginRequest } from "../../transport";
+import type { LoginRequest } from "../../login";
 import { type HostConfig, identityFileOption } from "../config";
 import type { AgentKeys } from "./agent";
 import { type HostKeyPolicy, prepareHostKeyCheck } from "./host-keys";

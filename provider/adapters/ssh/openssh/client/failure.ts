@@ -1,7 +1,7 @@
 /** Explains why `ssh` exited before it had logged in, with the same classes of error as the built-in client. */
 import { HostKeyError, InputError, type MkeError } from "../../../../basics/errors";
 import { algorithmsFor, type HostKey } from "../../host-key";
-import type { LoginRequest } from "../../transport";
+import type { LoginRequest } from "../../login";
 import { summarizeStderr } from "../tool";
 import type { HostKeyPolicy } from "./host-keys";
 

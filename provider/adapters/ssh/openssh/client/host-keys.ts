@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { algorithmsFor, type HostKey } from "../../host-key";
-import type { LoginRequest } from "../../transport";
+import type { LoginRequest } from "../../login";
 import type { HostConfig } from "../config";
 import type { KnownHost } from "../known-hosts";
 

@@ -5,7 +5,7 @@ import type { Deadline } from "../../../../basics/deadline";
 import { omitUndefined } from "../../../../basics/omit-undefined";
 import type { OpenSshSettings } from "../../../../model/inputs";
 import { type Credentials, PASSPHRASE_VARIABLE, readSuppliedKeys, type SshSettings } from "../../credentials";
-import type { StartLogin } from "../../transport";
+import type { StartLogin } from "../../login";
 import { type HostConfig, hostArguments } from "../config";
 import { agentSocket, readIdentities } from "../identities";
 import type { KnownHost } from "../known-hosts";

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "../../../../basics/errors";
 import { StreamTail } from "../../remote-command";
-import type { LoginRequest } from "../../transport";
+import type { LoginRequest } from "../../login";
 import { serveAgent } from "./agent";
 import { AGENT_SOCKET, CONTROL_SOCKET, type MasterSettings, prepareCommand } from "./command";
 import { ControlConnection } from "./control-connection";
