@@ -47,7 +47,8 @@ describeWithBothClients("a key that a real sshd knows", (client) => {
             config: [
                 `AuthorizedKeysFile ${file("known")}`,
                 `TrustedUserCAKeys ${file("ca.pub")}`,
-                "PubkeyAcceptedAlgorithms ssh-ed25519*,ecdsa-sha2-*,rsa-sha2-256",
+                // OpenSSH 9.2 advertises SHA-512 even if it rejects it, and `ssh` then tries nothing else.
+                `PubkeyAcceptedAlgorithms ssh-ed25519*,ecdsa-sha2-*,rsa-sha2-${client.openSsh ? "512" : "256"}`,
             ],
         });
         stop = () => sshd.stop();
