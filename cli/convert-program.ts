@@ -8,7 +8,7 @@ import {
     type Overrides,
     resolveLocalFiles,
 } from "../provider/hosts-file";
-import type { RawObject } from "../provider/model/raw-object";
+import { objectOrEmpty, type RawObject } from "../provider/model/raw-object";
 import { type Code, code, comment } from "./code";
 import { ExpressionBuilder } from "./convert-values";
 
@@ -73,6 +73,7 @@ export function generateProgram(
         ),
         comment("From then on, deleting a resource or giving it another machine drains its node and ERASES it."),
         comment('`adopt: "required"` refuses a blank host. Delete it before you add or replace a node.'),
+        ...(hosts.some(({ inputs }) => usesBuiltInClientWithOpenSsh(inputs)) ? OPEN_SSH_NOTES.map(comment) : []),
         ...warningCommentsFor(WHOLE_FILE),
         ...expressions.preamble(),
         code``,
@@ -85,6 +86,16 @@ export function generateProgram(
 /** Whether the naming scheme matters for this file. */
 export function hasUnnamedHost({ hostList }: HostsFile): boolean {
     return hostList.hosts.some(({ name }) => name === undefined);
+}
+
+const OPEN_SSH_NOTES = [
+    "`openSsh` only reads your OpenSSH configuration. For certificates or FIDO keys, set `openSsh: { client: true }`.",
+    'If sshd forbids port forwarding, which k0sctl does not need, add `tunnel: "command"` to the connection.',
+];
+
+function usesBuiltInClientWithOpenSsh({ connection }: RawObject): boolean {
+    const { openSsh } = objectOrEmpty(connection);
+    return Boolean(openSsh) && objectOrEmpty(openSsh)["client"] !== true;
 }
 
 const WHOLE_FILE = "";

@@ -64,6 +64,8 @@ export interface ErrorDetails {
     readonly cause?: unknown;
     /** Overrides what `isTransient` derives from the error's class. */
     readonly isTransient?: boolean;
+    /** The host is hardened, and the advice names the settings that it needs. Other hosts probably need them too. */
+    readonly isHardened?: true;
 }
 
 export abstract class MkeError extends Error {
@@ -168,7 +170,13 @@ export const ALLOW_FORWARDING_ADVICE =
 export class ForwardingForbiddenError extends ConnectionError {
     constructor(details: Omit<ErrorDetails, "what"> & Partial<Pick<ErrorDetails, "what">>) {
         const what = "its SSH server forbids port forwarding";
-        super({ what, advice: [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE], ...details, retryable: false });
+        super({
+            what,
+            advice: [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE],
+            ...details,
+            isHardened: true,
+            retryable: false,
+        });
     }
 
     /** Searches `error` and its causes. */
@@ -225,6 +233,12 @@ export function isTransient(error: unknown): error is MkeError {
     return error.details.isTransient ?? (isFailedCall && error.retryable);
 }
 
+/** Searches `error` and its causes for one with `isHardened`. */
+export function findHardenedHostError(error: unknown): MkeError | undefined {
+    if (error instanceof MkeError && error.details.isHardened) return error;
+    return error instanceof Error ? findHardenedHostError(error.cause) : undefined;
+}
+
 export function isDropped(error: unknown): error is ConnectionError {
     return error instanceof ConnectionError && error.dropped;
 }
@@ -245,7 +259,7 @@ export function adviceText(advice: Advice): string {
         .join(" ");
 }
 
-function flattenAdvice(advice: Advice): (string | Effect)[] {
+export function flattenAdvice(advice: Advice): (string | Effect)[] {
     if (advice === undefined || advice === "") return [];
     return typeof advice === "string" || "effect" in advice ? [advice] : advice.flatMap(flattenAdvice);
 }

@@ -158,7 +158,10 @@ function toSkippedTargetAlias({ helperController }: ClusterConnection): SkippedC
 function recordSkipped(request: CandidateRequest, candidate: SkippedCandidate, skipped: SkippedCandidate[]): void {
     // Two cases are normal, and appear only in the debug log: a lost host, and a host without a controller service
     // (`isBlank`), which probably has yet to join. If no helper is found, the error lists every candidate anyway.
-    const logLevel = candidate.isBlank === true || candidate.condition === "lost" ? "debug" : "normal";
+    // A hardened host is not logged either, because every node of the run would repeat the line.
+    const isQuiet =
+        candidate.isBlank === true || candidate.condition === "lost" || candidate.hardenedHostError !== undefined;
+    const logLevel = isQuiet ? "debug" : "normal";
     // Skipping the target is expected, so it is not logged.
     if (candidate.host !== request.target)
         request.log.line(`skipping controller ${candidate.host}: ${candidate.reason}`, logLevel);

@@ -10,7 +10,7 @@ import { documentPath } from "../basics/docs-path";
 import {
     ApiError,
     ConnectionError,
-    ForwardingForbiddenError,
+    findHardenedHostError,
     isTransient,
     MissingCredentialsError,
     MkeError,
@@ -105,7 +105,7 @@ export interface SkippedCandidate extends ControllerState {
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly storageError?: UnsupportedStorageError;
     readonly repairAdvice?: string | undefined;
-    readonly forwardingError?: ForwardingForbiddenError | undefined;
+    readonly hardenedHostError?: MkeError | undefined;
 }
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
@@ -134,7 +134,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
         repairAdvice: repairAdviceOf(error),
-        forwardingError: ForwardingForbiddenError.findIn(error),
+        hardenedHostError: findHardenedHostError(error),
     };
 }
 
@@ -145,8 +145,7 @@ function isServerError(error: unknown): boolean {
 /** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
 export function repairAdviceOf(error: unknown): string | undefined {
     if (error instanceof InvalidYaml) return error.advice;
-    return (error instanceof MissingCredentialsError ? error : ForwardingForbiddenError.findIn(error))?.diagnosis
-        .advice;
+    return (error instanceof MissingCredentialsError ? error : findHardenedHostError(error))?.diagnosis.advice;
 }
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {
@@ -227,7 +226,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         what: describeFailure(reportedCandidates.length, isNewCluster),
         output,
         advice,
-        cause: reportedCandidates.find(({ forwardingError }) => forwardingError)?.forwardingError,
+        cause: reportedCandidates.find(({ hardenedHostError }) => hardenedHostError)?.hardenedHostError,
         isTransient: mayBeBriefOutage(context, reportedCandidates),
         // These more specific diagnoses override the advice above.
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),

@@ -1,6 +1,6 @@
 import { type Drift, otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
-import { messageOf } from "../basics/errors";
+import { findHardenedHostError, messageOf, MkeError } from "../basics/errors";
 import { InvalidYaml } from "../cluster/unusable-helper";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { readFailingApiChecks } from "../cluster/cluster-view";
@@ -11,6 +11,7 @@ import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, uncheckedOutputs, withDrift } from "../decide/tasks/refresh";
 import type { HostFacts } from "../model/host";
+import { withAdviceOnce } from "../run/advice-once";
 import { isFirstInRun } from "../run/once";
 import type { Run } from "../run/run";
 import { inspectStartFiles } from "../stages/files/start-files";
@@ -28,6 +29,8 @@ import { checkLostDefaults } from "./reconcile/lost-defaults";
 
 const ONLY_CONTROLLER_DOWN_DRIFT = otherDrift("k0s is not responding on the cluster's only controller");
 const OTHER_CLUSTER_DRIFT = otherDrift("the host belongs to another cluster");
+const STORED_CONNECTION_ADVICE =
+    "A refresh uses the stored `connection`. After you change that input, run `pulumi up` without `--refresh` to store it.";
 
 /**
  * Refreshes a node: records its condition in the outputs `status`, `state` and `drift`, without changing the node.
@@ -42,9 +45,15 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
         const props = await observe(node, (session) => refresh(session, outs));
         return props === undefined ? {} : { id, props: keepDeferredDrift(props, outs) };
     } catch (error) {
-        logOf(inputs).line(messageOf(error));
+        logOf(inputs).line(describeFailure(run, error));
         return { id, props: keepDeferredDrift(outputsAfterFailedRefresh(outs, error, node.lastProbe), outs) };
     }
+}
+
+function describeFailure(run: Run, error: unknown): string {
+    if (!(error instanceof MkeError) || findHardenedHostError(error) === undefined) return messageOf(error);
+    const reported = withAdviceOnce(run, "log", error);
+    return (reported === error ? error.withAddedAdvice(STORED_CONNECTION_ADVICE) : reported).message;
 }
 
 function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown, host: HostFacts | undefined): NodeOutputs {

@@ -1,6 +1,6 @@
 import { type ResourceRow, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
-import { ForwardingForbiddenError, HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { findHardenedHostError, HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
@@ -21,6 +21,7 @@ import { describeLosses } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 import { qualifiedName } from "../model/drains/workloads";
 import { isCertain } from "../decide/workloads/losses";
+import { withAdviceOnce } from "../run/advice-once";
 import { acceptedDegradedFromEnv } from "../run/permissions";
 import { isHealthWaived } from "../stages/node/node-host";
 import { adviceFor } from "../stages/workloads/loss-advice";
@@ -69,7 +70,10 @@ export class LiveReport {
     readonly name: string;
 
     /** `row` is the resource's row in Pulumi's progress display. */
-    constructor(row: ResourceRow) {
+    constructor(
+        private readonly run: Run,
+        row: ResourceRow,
+    ) {
         this.name = row.name;
         this.log = rowLog(row, "info");
     }
@@ -148,7 +152,7 @@ export class LiveReport {
      */
     addError(subject: string, inputs: NodeInputs, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
-        const forwardingError = ForwardingForbiddenError.findIn(error);
+        const hardenedHostError = findHardenedHostError(error);
         const isHostRefused =
             error instanceof HostKeyError || (error instanceof RefusedError && error.details.stage === PROBE_STAGE);
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
@@ -159,7 +163,8 @@ export class LiveReport {
         )
             this.failure ??= error.withAddedAdvice(OTHER_RESOURCES_ADVICE);
         else if (isHostRefused) this.warn(`${subject} would be refused: ${reasonOf(error)}`);
-        else if (forwardingError) this.warn(`${subject} would fail: ${forwardingError.message}`);
+        else if (hardenedHostError)
+            this.warn(`${subject} would fail: ${withAdviceOnce(this.run, "log", hardenedHostError).message}`);
         else this.logNotChecked(subject, reasonOf(error));
     }
 

@@ -81,6 +81,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
     const earlierReport = earlierSteps.reports.get(change);
     if (earlierReport !== undefined) return earlierReport.recheck();
     const report = new LiveReport(
+        run,
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
     earlierSteps.reports.set(change, report);

@@ -1,0 +1,20 @@
+import { ConnectionError, findHardenedHostError, flattenAdvice, type MkeError } from "../basics/errors";
+import { isFirstInRun } from "./once";
+import type { Run } from "./run";
+
+/**
+ * A hardened host fails every node that needs it, with the same advice. Returns the error itself the first time, and
+ * afterwards only its cause and the rest of its advice. Errors are counted apart from the log, which may be hidden.
+ */
+export function withAdviceOnce(run: Run, output: "log" | "error", error: MkeError): MkeError {
+    const cause = findHardenedHostError(error);
+    const sentences = flattenAdvice(cause?.details.advice).filter((sentence) => typeof sentence === "string");
+    const isInMessage = (sentence: string): boolean => error.message.includes(sentence);
+    if (cause === undefined || !sentences.every(isInMessage)) return error;
+    if (isFirstInRun(run, "advice", output, ...sentences)) return error;
+    const advice = flattenAdvice(error.details.advice).filter(
+        (text) => typeof text !== "string" || !sentences.some((sentence) => text.includes(sentence)),
+    );
+    const { stage, host, what } = cause.details;
+    return new ConnectionError({ stage, host, what, advice, retryable: false, cause });
+}
