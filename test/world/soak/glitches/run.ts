@@ -59,7 +59,8 @@ async function sweep(name: string): Promise<void> {
         const details = [`removed [${baseline.removed.join(" ")}]`, baseline.errors, ...baseline.violations];
         return print(`FAIL ${name}, without a glitch: ${summarize(details.join("\n"))}`);
     }
-    for (const glitch of glitchesOf(name, baseline)) {
+    const glitches = glitchesOf(name, baseline);
+    for (const glitch of glitches) {
         const trial = await play(situation, glitch);
         const violations = violationsOf(trial, glitch, baseline);
         const mustFinish = situation.refusal === undefined && isBrief(glitch);
@@ -72,6 +73,7 @@ async function sweep(name: string): Promise<void> {
         if (violations.length > 0) print([`FAIL ${title}`, ...violations.map(summarize)].join("\n    "));
         else if (mustFinish && !trial.isAsExpected) print(`unfinished ${title}\n    ${summarize(trial.errors)}`);
     }
+    print(`${name}: ${glitches.length} trials, of a run with ${baseline.requests.length} requests`);
 }
 
 /** Counts a bug as found only if the same trial passes without it. */
