@@ -135,6 +135,8 @@ export abstract class SshHostView implements HostView {
             (await this.endpoint.forward(host, port, probeDeadline, Deadline.after(TUNNEL_START_MS))).destroy();
             return "open";
         } catch (error) {
+            // A lost SSH connection says nothing about the port.
+            if (this.endpoint.isLost) throw error;
             return classifyForwardError(error);
         }
     }

@@ -43,6 +43,16 @@ function count({ sim }: Scene, matches: Matcher): number {
     return sim.events.filter(matches).length;
 }
 
+/** Acts when c4 first tests a port of the cluster. */
+function atPortCheck({ sim }: Scene, action: () => void): void {
+    const stop = sim.world.requests.intercept(({ type, host }) => {
+        if (type !== "dial" || host !== "c4") return undefined;
+        stop();
+        action();
+        return undefined;
+    });
+}
+
 function driftOf({ stack }: Scene): unknown[] {
     return [...stack.state.values()].flatMap(({ outs }) => outs["drift"] ?? []);
 }
@@ -123,12 +133,9 @@ describeScenes("a transient error", __filename, [
         start: START,
         async play(scene) {
             const { sim } = scene;
-            const stop = sim.world.requests.intercept(({ type, host }) => {
-                if (type !== "dial" || host !== "c4") return undefined;
-                stop();
+            atPortCheck(scene, () => {
                 sim.getHost("c3").stopService();
                 sim.world.clock.after(5, () => sim.getHost("c3").startService());
-                return undefined;
             });
             await scene.up(WITH_C4);
             assert.match(scene.log.join("\n"), /retrying for up to 60 s: checking reachability/);
@@ -146,6 +153,19 @@ describeScenes("a transient error", __filename, [
         },
         /retrying for up to 60 s: checking the cluster/,
     ),
+    {
+        title: "of SSH is not taken for a closed port",
+        start: START,
+        async play(scene) {
+            const host = scene.sim.getHost("c4");
+            atPortCheck(scene, () => {
+                host.powerOff();
+                scene.sim.world.clock.after(20, () => host.powerOn());
+            });
+            await scene.up(WITH_C4);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
     {
         title: "causes no drift in a refresh",
         start: START,
