@@ -99,7 +99,12 @@ export abstract class MkeError extends Error {
      * concurrent operations may share it.
      */
     withAddedAdvice(sentence: string | Effect, topic = this.topic): this {
-        const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
+        return this.withDetails({ ...(topic && { topic }), advice: [this.details.advice, sentence] });
+    }
+
+    /** Returns a copy of the same class with these details replaced. */
+    withDetails(changes: Partial<ErrorDetails>): this {
+        const details = { ...this.details, ...changes };
         const copy = new Error(formatErrorMessage(details), { cause: details.cause });
         Object.assign(copy, this, { details });
         return Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object) as this;

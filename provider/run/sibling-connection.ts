@@ -43,7 +43,7 @@ export function withBorrowedAccess<T extends ControllerAddress & Partial<Pick<No
     const lenders = checkedInputs.flatMap(hostEntriesOf);
     if (!lenders.some(({ connection }) => hasAccessToLend(connection))) return stored;
     const { host, role = "controller", owner = "" } = stored;
-    const declared = lenders.find((entry) => entry["host"] === host)?.["connection"];
+    const declared = [...checkedInputs, ...lenders].find((entry) => entry["host"] === host)?.["connection"];
     const lender = declared ?? guessConnection({ role, owner }, role === "worker" ? checkedInputs : lenders);
     return { ...stored, connection: borrowAccess(stored.connection, lender) };
 }

@@ -195,6 +195,16 @@ describe("the program that convert prints", function () {
         assert.match(stderr, /limit of 1500000 YAML tokens/);
     });
 
+    it("mentions the inputs for hardened hosts only if a host uses openSSH", async () => {
+        const path = folder.file("hosts.yaml");
+        const convertWith = async (protocol: string): Promise<string> => {
+            writeFileSync(path, `hosts: [{ role: controller, ${protocol}: { address: c1 } }]`);
+            return (await pulumiMke(["convert", path])).stdout;
+        };
+        assert.match(await convertWith("openSSH"), /^\/\/ .*client: true.*\n\/\/ .*tunnel: "command"/m);
+        assert.doesNotMatch(await convertWith("ssh"), /client: true|tunnel/);
+    });
+
     it("applies --controller and --ssh-config", async () => {
         const path = folder.file("hosts.yaml");
         writeFileSync(path, "hosts: [{ role: worker, ssh: { address: w1 } }]");

@@ -24,6 +24,8 @@ const BANNER_LENGTH = 60;
 export class DialFailureDiagnoser {
     readonly offers = new AlgorithmOffers();
     readonly prompts: InteractivePrompts;
+    /** The server has rejected the built-in client's credentials. */
+    hasRejectedCredentials = false;
     /** The first data that the server sent. */
     private banner = "";
 
@@ -126,9 +128,10 @@ export class DialFailureDiagnoser {
     }
 
     private authenticationError(cause: Error): ConnectionError {
+        this.hasRejectedCredentials = true;
         const { methodNames, skipped } = this.credentials;
         const agentNote = methodNames.includes(AGENT_LABEL)
-            ? " Certificates and FIDO keys in an agent are not supported."
+            ? " FIDO keys in an agent need `connection.openSsh: { client: true }`."
             : "";
         return this.rejectedLoginError({
             advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agentNote}`,

@@ -29,6 +29,7 @@ import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from ".
 import type { Route } from "./route";
 import type { LoginRequest } from "./login";
 import type { Transport } from "./transport";
+import { adviseOnCertificate } from "./unused-certificate";
 
 /** Milliseconds between attempts, as in pulumi-command. */
 const FIRST_PAUSE = 100;
@@ -177,7 +178,11 @@ class DialAttempt {
             sshSettings.perDialTimeout > 0 ? sshSettings.perDialTimeout * 1000 : DEFAULT_ATTEMPT_TIMEOUT;
         const attemptDeadline = deadline.within(attemptTimeout);
         const stream = await openStream?.(attemptDeadline);
-        const client = await this.connect(stream, attemptDeadline);
+        const client = await this.connect(stream, attemptDeadline).catch(async (error: unknown) => {
+            const { certificateSources } = this.route;
+            if (!this.diagnoser.hasRejectedCredentials || certificateSources === undefined) throw error;
+            throw error instanceof MkeError ? await adviseOnCertificate(error, certificateSources) : error;
+        });
         const hostKey = this.key;
         rememberKeyType(hostKey);
         return {

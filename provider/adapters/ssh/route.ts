@@ -1,14 +1,16 @@
 import type { TcpNetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
+import { InputError } from "../../basics/errors";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import { type Credentials, type ResolvedSettings, resolveCredentials, type SshSettings } from "./credentials";
-import { expandTokens, readConfig } from "./openssh/config";
-import { readIdentities } from "./openssh/identities";
+import { expandTokens, type HostConfig, readConfig } from "./openssh/config";
+import { certificateSourcesOf, readIdentities } from "./openssh/identities";
 import { jumpArguments } from "./openssh/jump";
 import { type KnownHost, readKnownHost } from "./openssh/known-hosts";
 import { proxyCommand, proxyJump } from "./openssh/proxy";
 import type { StartLogin } from "./login";
+import { adviseOnCertificate, type CertificateSources } from "./unused-certificate";
 
 /** Opens the stream that carries one connection attempt. */
 export type OpenStream = (deadline: Deadline) => Promise<Duplex>;
@@ -26,6 +28,8 @@ export interface Route {
     readonly socketOptions?: Pick<TcpNetConnectOpts, "family" | "localAddress" | "noDelay">;
     /** Undefined for the built-in client. */
     readonly startLogin?: StartLogin;
+    /** Only for the built-in client, which cannot use them. */
+    readonly certificateSources?: CertificateSources;
 }
 
 /** Loaded lazily, because most programs use the built-in client. */
@@ -45,6 +49,10 @@ export async function resolveRoute(
             hostName: host,
             sshSettings,
             credentials: resolveCredentials(sshSettings, host),
+            certificateSources: {
+                files: [],
+                agentSocket: connection.agentSocketPath ?? (process.env["SSH_AUTH_SOCK"] || undefined),
+            },
             openStream: openViaBastion,
         };
     }
@@ -55,14 +63,7 @@ export async function resolveRoute(
     const login =
         settings.client === true
             ? await loadClient().prepareClient({ connection, settings, config, knownHost }, deadline)
-            : {
-                  credentials: resolveCredentials(
-                      sshSettings,
-                      host,
-                      process.env,
-                      await readIdentities(config, deadline),
-                  ),
-              };
+            : await prepareBuiltInClient(sshSettings, config, deadline);
     const route = { hostName: config.hostName, sshSettings, knownHost, ...login };
     if (config.proxyJump !== undefined) {
         const args = await jumpArguments(config, config.proxyJump, settings, deadline);
@@ -70,4 +71,21 @@ export async function resolveRoute(
     }
     if (config.proxyCommand === undefined) return { ...route, openStream: undefined };
     return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command")) };
+}
+
+async function prepareBuiltInClient(
+    sshSettings: ResolvedSettings,
+    config: HostConfig,
+    deadline: Deadline,
+): Promise<Pick<Route, "credentials" | "certificateSources">> {
+    const identities = await readIdentities(config, deadline);
+    const certificateSources = certificateSourcesOf(config, sshSettings.agentSocketPath);
+    try {
+        return {
+            credentials: resolveCredentials(sshSettings, config.alias, process.env, identities),
+            certificateSources,
+        };
+    } catch (error) {
+        throw error instanceof InputError ? await adviseOnCertificate(error, certificateSources) : error;
+    }
 }

@@ -122,7 +122,7 @@ describeWithBothClients("a key that a real sshd knows", (client) => {
     });
 
     if (client.openSsh === undefined)
-        it("is found in an agent next to a certificate and a FIDO key, which are reported as unsupported if they are alone", async () => {
+        it("is found in an agent next to a certificate and a FIDO key, for which the error names the local ssh", async () => {
             make("certified");
             execFileSync("ssh-keygen", ["-q", "-s", file("ca"), "-I", "me", "-n", "root", file("certified.pub")]);
             const plain = make("plain");
@@ -133,7 +133,7 @@ describeWithBothClients("a key that a real sshd knows", (client) => {
                 assert.match(execFileSync("ssh-add", ["-l"], { env, encoding: "utf8" }), /ED25519-SK[^]*ED25519-CERT/);
                 await assert.rejects(
                     logIn({ agentSocketPath: agent.socket }),
-                    /authentication failed for user root \(tried: SSH agent\)\n.*Certificates and FIDO keys in an agent are not supported/,
+                    /authentication failed for user root \(tried: SSH agent\)\n.*certificate in the SSH agent was not used\n.*FIDO keys in an agent need `connection.openSsh: \{ client: true \}`/,
                 );
                 agent.add(plain);
                 await logIn({ agentSocketPath: agent.socket });

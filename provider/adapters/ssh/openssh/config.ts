@@ -14,6 +14,8 @@ export interface HostConfig {
     readonly port: number;
     /** With tokens not yet expanded. */
     readonly identityFiles: readonly string[];
+    /** With tokens not yet expanded. */
+    readonly certificateFiles: readonly string[];
     readonly identitiesOnly: boolean;
     readonly identityAgent: string | undefined;
     /** With tokens not yet expanded. */
@@ -67,6 +69,7 @@ export async function readConfig(
         user: getValues("user")[0] ?? userInfo().username,
         port: Number(getValue("port")),
         identityFiles: getValues("identityfile").filter((path) => path !== "none"),
+        certificateFiles: getValues("certificatefile").filter((path) => path !== "none"),
         identitiesOnly: getValue("identitiesonly") === "yes",
         identityAgent: getValues("identityagent")[0],
         proxyCommand: getValue("proxycommand"),

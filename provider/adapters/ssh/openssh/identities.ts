@@ -5,6 +5,7 @@ import type { Deadline } from "../../../basics/deadline";
 import { type Identities, PASSPHRASE_VARIABLE } from "../credentials";
 import { fingerprintOf } from "../host-key";
 import { type KeyParseResult, readPrivateKey } from "../private-key";
+import type { CertificateSources } from "../unused-certificate";
 import { expandHome, expandTokens, type HostConfig } from "./config";
 import { runTool } from "./tool";
 
@@ -25,6 +26,16 @@ export async function readIdentities(config: HostConfig, deadline: Deadline): Pr
     );
     const fingerprints = listings.flatMap(({ stdout }) => /SHA256:\S+/.exec(stdout)?.[0] ?? []);
     return { keys, skipped, agent: fingerprints.length === 0 ? undefined : restrictedAgent(socket, fingerprints) };
+}
+
+/** `ssh` also finds a key's certificate by its name, and accepts a certificate as an IdentityFile. */
+export function certificateSourcesOf(config: HostConfig, agentSocketPath: string | undefined): CertificateSources {
+    const paths = [
+        ...config.certificateFiles,
+        ...config.identityFiles.map((path) => `${path.replace(/(-cert)?\.pub$/, "")}-cert.pub`),
+    ];
+    const files = paths.map((path) => expandTokens(expandHome(path), config, "path"));
+    return { files, agentSocket: agentSocketPath ?? agentSocket(config) };
 }
 
 async function readKeyFile(path: string): Promise<KeyParseResult> {

@@ -3,6 +3,7 @@ import type { Deadline } from "../../../basics/deadline";
 import { ConnectionError, HostKeyError } from "../../../basics/errors";
 import { fingerprintOf, type HostKey, KEY_TYPES } from "../host-key";
 import { expandHome, type HostConfig } from "./config";
+import { USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE } from "../unused-certificate";
 import { configError, runTool, summarizeStderr } from "./tool";
 
 interface KnownHostsEntry extends HostKey {
@@ -88,13 +89,16 @@ export class KnownHost {
         const rejectsUnknownHost = strict === "true" || (hasAuthority && strict === "ask");
         if (!rejectsUnknownHost) return undefined;
         const reason = hasAuthority
-            ? "host certificates (@cert-authority) are not supported"
+            ? "the built-in client cannot verify host certificates (@cert-authority)"
             : "StrictHostKeyChecking is yes";
+        const advice =
+            "Add the host's key to known_hosts, set `connection.hostKey`, or use `StrictHostKeyChecking accept-new`.";
         return new ConnectionError({
             stage: "connecting",
             host: alias,
             what: `known_hosts has no key for ${this.name}, and ${reason}`,
-            advice: "Add the host's key to known_hosts, set `connection.hostKey`, or use `StrictHostKeyChecking accept-new`.",
+            advice,
+            ...(hasAuthority && { advice: [USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE, advice], isHardened: true }),
             retryable: false,
         });
     }

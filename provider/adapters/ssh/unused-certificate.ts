@@ -1,0 +1,54 @@
+/** The built-in client cannot log in with a certificate. After a failed login, this module looks for one. */
+import { existsSync } from "node:fs";
+import { connect } from "node:net";
+import type { MkeError } from "../../basics/errors";
+
+export const USE_CLIENT_ADVICE =
+    "The built-in SSH client supports no certificates. Set `connection.openSsh: { client: true }`, also in `cluster.connection` if you set that, to log in with the local `ssh`.";
+export const WITHOUT_CERTIFICATE = "To connect without the certificate:";
+
+export interface CertificateSources {
+    /** The paths at which `ssh` would look for a certificate. */
+    readonly files: readonly string[];
+    readonly agentSocket: string | undefined;
+}
+
+/** SSH_AGENTC_REQUEST_IDENTITIES, after its length in four bytes. */
+const LIST_KEYS_REQUEST = Buffer.from([0, 0, 0, 1, 11]);
+const LENGTH_BYTES = 4;
+const CERTIFICATE_TYPE_SUFFIX = "-cert-v01@openssh.com";
+const AGENT_TIMEOUT_MS = 1000;
+
+/** Returns the error itself if there is no certificate. */
+export async function adviseOnCertificate(error: MkeError, sources: CertificateSources): Promise<MkeError> {
+    const { files, agentSocket } = sources;
+    let source = files.find((path) => existsSync(path));
+    if (source === undefined && agentSocket !== undefined && (await hasCertificate(agentSocket)))
+        source = "the SSH agent";
+    if (source === undefined) return error;
+    const { output = "", advice } = error.details;
+    return error.withDetails({
+        output: `${output}\nthe certificate in ${source} was not used`,
+        advice: [USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE, advice],
+        isHardened: true,
+    });
+}
+
+/** Asks the agent directly, because ssh2 drops the keys that it cannot parse. */
+function hasCertificate(agentSocket: string): Promise<boolean> {
+    return new Promise((resolve) => {
+        const socket = connect({ path: agentSocket });
+        const timer = setTimeout(() => socket.destroy(), AGENT_TIMEOUT_MS);
+        let response = Buffer.alloc(0);
+        socket.on("data", (chunk: Buffer) => {
+            response = Buffer.concat([response, chunk]);
+            if (response.length >= LENGTH_BYTES && response.length >= LENGTH_BYTES + response.readUInt32BE())
+                socket.destroy();
+        });
+        socket.on("error", () => undefined).write(LIST_KEYS_REQUEST);
+        socket.once("close", () => {
+            clearTimeout(timer);
+            resolve(response.includes(CERTIFICATE_TYPE_SUFFIX));
+        });
+    });
+}

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { renameSync } from "node:fs";
+import { after, afterEach, before, describe, it } from "mocha";
+import { SshPool } from "../../../provider/adapters/ssh/endpoint";
+import { findHardenedHostError } from "../../../provider/basics/errors";
+import { skipWithout } from "../../world/support/prerequisites";
+import { TestSshConfig } from "../../world/support/ssh-config";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
+import { soon } from "../host/over-sshd";
+
+describe("a host that accepts only user certificates", () => {
+    const pool = new SshPool();
+    let config: TestSshConfig;
+    let sshd: TestSshd;
+
+    before(async function () {
+        skipWithout(this, ...SSHD_PREREQUISITES);
+        config = new TestSshConfig();
+        for (const name of ["ca", "named", "apart", "plain"])
+            keygen("-t", "ed25519", "-N", "", "-f", config.path(name));
+        for (const name of ["named", "apart"])
+            keygen("-s", config.path("ca"), "-I", name, "-n", "root", config.path(`${name}.pub`));
+        renameSync(config.path("apart-cert.pub"), config.path("certificate"));
+        sshd = await TestSshd.start({ config: [`TrustedUserCAKeys ${config.path("ca.pub")}`] });
+    });
+    afterEach(() => pool.closeAll());
+    after(() => {
+        sshd.stop();
+        config.remove();
+    });
+
+    function logIn(lines: readonly string[], client: boolean): Promise<string> {
+        const openSsh = { configFile: config.write(...lines), client };
+        const connection = { openSsh, user: "root", port: sshd.port, dialErrorLimit: 0, perDialTimeout: 30 };
+        return pool.endpoint("node", connection).user(soon());
+    }
+
+    async function followAdvice(...lines: string[]): Promise<void> {
+        await assert.rejects(logIn(lines, false), (error: Error) => {
+            assert.match(error.message, /certificate in .* was not used\n.*`connection.openSsh: \{ client: true \}`/);
+            return findHardenedHostError(error) !== undefined;
+        });
+        assert.equal(await logIn(lines, true), "root");
+    }
+
+    it("leads to openSsh.client if the certificate is beside its key", () =>
+        followAdvice(`IdentityFile ${config.path("named")}`));
+
+    it("leads to openSsh.client if the certificate is a CertificateFile", () =>
+        followAdvice(`IdentityFile ${config.path("apart")}`, `CertificateFile ${config.path("certificate")}`));
+
+    it("does not mention certificates if there is none", async () => {
+        await assert.rejects(logIn([`IdentityFile ${config.path("plain")}`], false), (error: Error) => {
+            assert.match(error.message, /authentication failed/);
+            return !error.message.includes("certificate");
+        });
+    });
+});
+
+function keygen(...args: readonly string[]): void {
+    execFileSync("ssh-keygen", ["-q", ...args]);
+}
