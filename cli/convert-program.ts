@@ -73,7 +73,7 @@ export function generateProgram(
         ),
         comment("From then on, deleting a resource or giving it another machine drains its node and ERASES it."),
         comment('`adopt: "required"` refuses a blank host. Delete it before you add or replace a node.'),
-        ...(hosts.some(({ inputs }) => usesBuiltInClientWithOpenSsh(inputs)) ? OPEN_SSH_NOTES.map(comment) : []),
+        ...[...new Set(hosts.flatMap(({ inputs }) => notesOnOpenSsh(inputs)))].map(comment),
         ...warningCommentsFor(WHOLE_FILE),
         ...expressions.preamble(),
         code``,
@@ -88,14 +88,19 @@ export function hasUnnamedHost({ hostList }: HostsFile): boolean {
     return hostList.hosts.some(({ name }) => name === undefined);
 }
 
-const OPEN_SSH_NOTES = [
-    "`openSsh` only reads your OpenSSH configuration. For certificates or FIDO keys, set `openSsh: { client: true }`.",
-    'If sshd forbids port forwarding, which k0sctl does not need, add `tunnel: "command"` to the connection.',
-];
+const CLIENT_NOTE =
+    "`openSsh` only reads your OpenSSH configuration. For certificates or FIDO keys, set `openSsh: { client: true }`.";
+const TUNNEL_NOTE =
+    'If sshd forbids port forwarding, which k0sctl does not need, add `tunnel: "command"` to the connection.';
 
-function usesBuiltInClientWithOpenSsh({ connection }: RawObject): boolean {
-    const { openSsh } = objectOrEmpty(connection);
-    return Boolean(openSsh) && objectOrEmpty(openSsh)["client"] !== true;
+/** k0sctl's `openSSH` reaches hardened hosts, for which `openSsh` alone is not enough. */
+function notesOnOpenSsh({ connection }: RawObject): string[] {
+    const { openSsh = false, tunnel } = objectOrEmpty(connection);
+    if (openSsh === false) return [];
+    return [
+        ...(objectOrEmpty(openSsh)["client"] === true ? [] : [CLIENT_NOTE]),
+        ...(tunnel === undefined ? [TUNNEL_NOTE] : []),
+    ];
 }
 
 const WHOLE_FILE = "";

@@ -20,6 +20,12 @@ export const FILE_ARGUMENT = {
 export const OVERRIDE_OPTIONS = {
     "open-ssh": { type: "boolean", describe: "Connect using your OpenSSH configuration (~/.ssh/config)" },
     "ssh-config": { type: "string", requiresArg: true, describe: "Connect using this OpenSSH configuration file" },
+    "ssh-client": { type: "boolean", describe: "Log in with the local ssh, for certificates and FIDO keys" },
+    tunnel: {
+        choices: ["command"] as const,
+        requiresArg: true,
+        describe: "Connect through a command on hosts that forbid SSH port forwarding",
+    },
     controller: {
         type: "string",
         array: true,
@@ -42,17 +48,24 @@ export const INSPECTION_TIMEOUT_OPTION = {
 export interface FileFlags {
     readonly openSsh?: boolean | undefined;
     readonly sshConfig?: string | undefined;
+    readonly sshClient?: boolean | undefined;
+    readonly tunnel?: "command" | undefined;
     readonly controller?: readonly string[] | undefined;
     readonly strict?: boolean | undefined;
 }
 
 /** `resolvePath` converts a path on the command line to an absolute one, or to one relative to the hosts file. */
 export function overridesFromFlags(
-    { openSsh = false, sshConfig, controller = [] }: FileFlags,
+    { openSsh = false, sshConfig, sshClient = false, tunnel, controller = [] }: FileFlags,
     resolvePath: (path: string) => string = resolve,
 ): Overrides {
+    const settings = {
+        ...(sshClient && { client: true }),
+        ...(sshConfig !== undefined && { configFile: resolvePath(sshConfig) }),
+    };
     return {
-        openSsh: sshConfig === undefined ? openSsh : { configFile: resolvePath(sshConfig) },
+        openSsh: Object.keys(settings).length === 0 ? openSsh : settings,
+        tunnel,
         controllers: controller,
     };
 }

@@ -34,6 +34,8 @@ export interface HostsFromFileOptions {
               readonly configFile?: string;
               readonly options?: Readonly<Record<string, string>>;
           };
+    /** Sets `connection.tunnel` for every host, for hosts that forbid SSH port forwarding. Default: as the file specifies. */
+    readonly tunnel?: "command";
     /**
      * Addresses of existing controllers to add to `cluster.controllers`, for a file that lists only new nodes. They use the file's
      * shared connection settings, or else those of its first controller or host. Default: none.
@@ -59,10 +61,10 @@ export function hostsFromFile(path: string): HostsFromFile;
 // eslint-disable-next-line @typescript-eslint/unified-signatures -- `map` passes an index, which a single signature would reject.
 export function hostsFromFile(path: string, options?: HostsFromFileOptions): HostsFromFile;
 export function hostsFromFile(path: string, options: HostsFromFileOptions = {}): HostsFromFile {
-    const { strict = false, openSsh = false, controllers = [] } = options;
+    const { strict = false, openSsh = false, tunnel, controllers = [] } = options;
     try {
         const { loadHostsFile, formatWarnings } = loadHostsFileReader();
-        const file = loadHostsFile(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, controllers });
+        const file = loadHostsFile(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, tunnel, controllers });
         for (const warning of formatWarnings(file.name, file.warnings)) void sdk.log.warn(warning);
         const nodesOfKind = (nodeKind: string): unknown =>
             file.nodes.filter(({ kind }) => kind === nodeKind).map(({ name, args }) => ({ name, ...args }));

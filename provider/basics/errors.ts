@@ -165,7 +165,7 @@ export class MissingCredentialsError extends ConnectionError {}
 export class TunnelError extends ConnectionError {}
 
 const TUNNEL_ADVICE =
-    'Set `connection.tunnel: "command"`, also in `cluster.connection` if you set that, to connect through a command on the host instead.';
+    'Set `connection.tunnel: "command"`, also in `cluster.connection` if you set that, to connect through a command on the host instead (CLI: `--tunnel command`).';
 
 export const ALLOW_FORWARDING_ADVICE =
     "To allow forwarding, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user in sshd_config and its included files, and reload sshd. " +

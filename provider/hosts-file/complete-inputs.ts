@@ -12,16 +12,21 @@ import type { HostList, HostEntry } from "./host-list";
 export interface Overrides {
     /** The input `connection.openSsh`, for each connection that specifies neither `openSsh` nor a bastion. */
     readonly openSsh?: boolean | RawObject;
+    /** The input `connection.tunnel`, for every connection. A k0sctl file has no field for it. */
+    readonly tunnel?: "command" | undefined;
     /** Addresses of controllers that the file does not list. */
     readonly controllers?: readonly string[];
 }
 
-export function withOpenSsh(hostsFile: HostList, { openSsh = false }: Overrides): HostList {
-    if (openSsh === false) return hostsFile;
-    const applyOpenSsh = (entry: RawObject): RawObject =>
-        mapConnections(entry, (connection) => toOpenSshConnection(connection, openSsh));
-    const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: applyOpenSsh(host.inputs) }));
-    return { ...hostsFile, hosts, cluster: applyOpenSsh(hostsFile.cluster) };
+export function withConnectionOverrides(hostsFile: HostList, { openSsh = false, tunnel }: Overrides): HostList {
+    if (openSsh === false && tunnel === undefined) return hostsFile;
+    const apply = (entry: RawObject): RawObject =>
+        mapConnections(entry, (connection) => ({
+            ...(openSsh === false ? connection : toOpenSshConnection(connection, openSsh)),
+            ...omitUndefined({ tunnel }),
+        }));
+    const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: apply(host.inputs) }));
+    return { ...hostsFile, hosts, cluster: apply(hostsFile.cluster) };
 }
 
 /** Builds the `cluster` input that all nodes share. Its controllers default to those in the hosts file. */

@@ -9,7 +9,7 @@ import { validateInstallFlag } from "../inputs/kubernetes-validators";
 import { asArray, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { allFlagValues } from "../model/machine/flags";
 import { nodeKindOf } from "../model/inputs";
-import { type Overrides, withOpenSsh } from "./complete-inputs";
+import { type Overrides, withConnectionOverrides } from "./complete-inputs";
 import { Diagnostics } from "./diagnostics";
 import { findSourcePaths } from "./k0sctl";
 import type { HostList, HostEntry, LocalFiles } from "./host-list";
@@ -25,7 +25,10 @@ export function readLegacy(parsed: YamlParseResult, options: LocalFiles & Overri
     const diagnostics = new Diagnostics();
     const report = diagnostics.reporterFor(document);
     const file = objectOrEmpty(document.value);
-    const hostList = withOpenSsh(isK0sctl(document) ? readK0sctlHosts(file) : readNativeEntries(file, report), options);
+    const hostList = withConnectionOverrides(
+        isK0sctl(document) ? readK0sctlHosts(file) : readNativeEntries(file, report),
+        options,
+    );
     if (!checkHostCount(hostList.hosts.length, report)) return undefined;
     const nodes = validateNodes(hostList, { document, report }, options);
     return { document, hostList, nodes, isValid: diagnostics.errors.length === 0 };

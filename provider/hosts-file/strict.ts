@@ -1,7 +1,7 @@
 import { parseYamlText, type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { quote } from "../inputs/shape";
 import { objectOrEmpty, isObject, isMissing } from "../model/raw-object";
-import { withOpenSsh } from "./complete-inputs";
+import { withConnectionOverrides } from "./complete-inputs";
 import { Diagnostics, FILE_START } from "./diagnostics";
 import { CONFIG_IGNORED_WARNING, detectFormat, type ReaderOptions, readK0sctlHosts } from "./k0sctl";
 import { Field } from "./k0sctl/field";
@@ -73,7 +73,7 @@ export function readStrictly(
     const validationSource =
         diagnostics.errors.length === 0 ? source : { ...source, report: new Diagnostics().reporterFor(document) };
     if (!checkHostCount(entries.hosts.length, validationSource.report)) return undefined;
-    const hostList = withOpenSsh(entries, options);
+    const hostList = withConnectionOverrides(entries, options);
     const nodes = validateNodes(hostList, validationSource, options);
     checkUniqueNames(hostList, validationSource);
     return { document, hostList, nodes, isValid: diagnostics.errors.length === 0 };

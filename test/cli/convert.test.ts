@@ -205,6 +205,17 @@ describe("the program that convert prints", function () {
         assert.doesNotMatch(await convertWith("ssh"), /client: true|tunnel/);
     });
 
+    it("applies --ssh-client and --tunnel to the openSSH hosts of a k0sctl file", async () => {
+        const path = folder.file("hosts.yaml");
+        writeFileSync(path, "hosts: [{ role: controller, openSSH: { address: c1 } }]");
+        const { stdout } = await pulumiMke(["convert", "--ssh-client", "--tunnel", "command", path]);
+        const connection = { openSsh: { client: true }, tunnel: "command" };
+        assert.deepEqual(execute(stdout).resources, [
+            { host: "c1", role: "controller", connection, cluster: { controllers: ["c1"], connection } },
+        ]);
+        assert.doesNotMatch(stdout, /FIDO|forbids/);
+    });
+
     it("applies --controller and --ssh-config", async () => {
         const path = folder.file("hosts.yaml");
         writeFileSync(path, "hosts: [{ role: worker, ssh: { address: w1 } }]");

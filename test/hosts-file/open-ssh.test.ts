@@ -5,6 +5,14 @@ import { hostsSchema } from "../../provider/hosts-file";
 import { assertInputs, k0sctl, read, SSH } from "./files";
 
 describe("OpenSSH settings in a hosts file", () => {
+    it("get the tunnel from the option, also behind a bastion, which itself gets none", () => {
+        const text = JSON.stringify({ controllers: ["c1", { host: "c2", connection: { proxy: { host: "b" } } }] });
+        assert.deepEqual(
+            read(text, { tunnel: "command" }).nodes.map(({ args }) => args["connection"]),
+            [{ tunnel: "command" }, { proxy: { host: "b" }, tunnel: "command" }],
+        );
+    });
+
     it("are mapped from k0sctl's openSSH", () => {
         const settings = "configPath: config, keyPath: ~/id, options: { Port: 2222, StrictHostKeyChecking: true }";
         const openSsh = {

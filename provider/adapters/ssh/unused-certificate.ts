@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import type { MkeError } from "../../basics/errors";
 
 export const USE_CLIENT_ADVICE =
-    "The built-in SSH client supports no certificates. Set `connection.openSsh: { client: true }`, also in `cluster.connection` if you set that, to log in with the local `ssh`.";
+    "The built-in SSH client supports no certificates. Set `connection.openSsh: { client: true }`, also in `cluster.connection` if you set that, to log in with the local `ssh` (CLI: `--ssh-client`).";
 export const WITHOUT_CERTIFICATE = "To connect without the certificate:";
 
 export interface CertificateSources {
