@@ -33,8 +33,8 @@ export function refuseUnverifiedEtcd(
         // The failure may be transient, so probe again before reporting the refusal.
         shouldRecheck: true,
         advice:
-            "A reset would destroy the host's etcd data. Make its etcd reachable (check " +
-            "`DisableForwarding` and `AllowTcpForwarding` in sshd_config), or, if you are certain that the data is not needed, run " +
+            "A reset would destroy the host's etcd data. Make its etcd reachable (if sshd forbids forwarding with " +
+            "`DisableForwarding` or `AllowTcpForwarding`, lift that or set `connection.tunnel`), or, if you are certain that the data is not needed, run " +
             "`systemctl stop k0scontroller` on the host.",
     };
 }
