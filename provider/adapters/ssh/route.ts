@@ -65,12 +65,13 @@ export async function resolveRoute(
             ? await loadClient().prepareClient({ connection, settings, config, knownHost }, deadline)
             : await prepareBuiltInClient(sshSettings, config, deadline);
     const route = { hostName: config.hostName, sshSettings, knownHost, ...login };
+    const onSpawn = settings.client === true ? loadClient().endWithThisProcess : undefined;
     if (config.proxyJump !== undefined) {
         const args = await jumpArguments(config, config.proxyJump, settings, deadline);
-        return { ...route, openStream: proxyJump(config.proxyJump, args) };
+        return { ...route, openStream: proxyJump(config.proxyJump, args, onSpawn) };
     }
     if (config.proxyCommand === undefined) return { ...route, openStream: undefined };
-    return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command")) };
+    return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command"), onSpawn) };
 }
 
 async function prepareBuiltInClient(

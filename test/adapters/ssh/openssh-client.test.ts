@@ -355,20 +355,22 @@ describe("connection.openSsh.client with a real sshd", () => {
         assert.equal(await endpoint.user(soon()), "root");
     });
 
-    it("leaves no ssh process after the provider was killed during a command or a login", async () => {
+    it("leaves no process or directory if the provider is killed during a command, a login or a jump", async () => {
         const silent = createServer((socket) => cleanups.push(() => socket.destroy()));
         cleanups.push(() => silent.close());
-        const connections = [connectionWith([]), connectionWith([], { port: await listenOnLoopback(silent) })];
-        const provider = runProvider(`const exec = (to) => pool.endpoint("node", to).exec("cat", deadline, () => {});
-            const [responsive, silent] = ${JSON.stringify(connections)};
-            exec(silent); exec(responsive).then(() => console.log("running"));`);
+        const port = await listenOnLoopback(silent);
+        const connection = connectionWith(["Host far", `ProxyJump jump:${port}`]);
+        const provider = runProvider(`const connection = ${JSON.stringify(connection)};
+            const exec = (host, more) => pool.endpoint(host, { ...connection, ...more }).exec("cat", deadline, () => {});
+            exec("node", { port: ${port} }); exec("far"); exec("node").then(() => console.log("running"));`);
         await once(provider.stdout, "data");
-        await until(
-            "waiting for both masters",
-            () => ourProcesses().filter((line) => line.includes(" -N ")).length === 2,
-        );
+        const isWaiting = (line: string): boolean => / -[NW] /.test(line);
+        await until("waiting for three masters and the jump", () => ourProcesses().filter(isWaiting).length === 4);
+        const directories = (): string[] =>
+            readdirSync(config.path("")).filter((name) => name.startsWith("pulumi-mke-"));
+        assert.equal(directories().length, 2);
         provider.kill("SIGKILL");
-        await until("waiting for ssh to exit", () => ourProcesses().length === 0);
+        await until("waiting for the clean-up", () => ourProcesses().length + directories().length === 0);
     });
 
     it("is not loaded for a connection without the input", async () => {

@@ -42,19 +42,21 @@ export class ProxyError extends Error {
     }
 }
 
+export type OnSpawn = (proxy: ChildProcessWithoutNullStreams) => void;
+
 /** Runs the command as OpenSSH does: in the user's shell. */
-export function proxyCommand(command: string): () => Promise<Duplex> {
+export function proxyCommand(command: string, onSpawn?: OnSpawn): () => Promise<Duplex> {
     const shell = process.env["SHELL"] || "/bin/sh";
-    return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`]));
+    return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`], onSpawn));
 }
 
 /** Connects through the jump hosts by running `ssh -W`, so that their whole configuration applies. */
-export function proxyJump(chain: string, args: readonly string[]): () => Promise<Duplex> {
+export function proxyJump(chain: string, args: readonly string[], onSpawn?: OnSpawn): () => Promise<Duplex> {
     const [firstHop = chain] = chain.split(",");
     return () =>
         new Promise((resolve, reject) => {
             const logIn = (): Promise<void> => {
-                const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args);
+                const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args, onSpawn);
                 resolve(stream);
                 return stream.waitForResponse(JUMP_LOGIN_TIME);
             };
@@ -67,10 +69,11 @@ export function proxyJump(chain: string, args: readonly string[]): () => Promise
 class ProxyStream extends Duplex {
     private readonly child: ChildProcessWithoutNullStreams;
 
-    constructor(label: string, file: string, args: readonly string[]) {
+    constructor(label: string, file: string, args: readonly string[], onSpawn: OnSpawn | undefined) {
         super();
         // Detached from the terminal, so that a prompt fails instead of hanging behind Pulumi's display.
         const child = (this.child = spawn(file, args, { detached: true }));
+        onSpawn?.(child);
         const stderr = new StreamTail(child.stderr, STDERR_TAIL_BYTES);
         const onExit = (code: number | null, signal: string | null): void => {
             const output = summarizeStderr(stderr.toString());

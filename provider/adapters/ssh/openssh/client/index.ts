@@ -14,6 +14,8 @@ import { localFault } from "./failure";
 import { mayTrustCertificate } from "./host-keys";
 import { Master } from "./master";
 
+export { endWithThisProcess } from "./watchdog";
+
 export interface ClientTarget {
     readonly connection: SshSettings;
     readonly settings: OpenSshSettings;

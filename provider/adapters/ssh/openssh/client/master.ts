@@ -3,7 +3,6 @@
  *
  * Its standard input and output carry the encrypted connection (`ProxyCommand=-`), over a stream that dial.ts has
  * opened. So both clients share the proxies, the pinned address and the diagnosis of a host that does not respond.
- * And if this process is killed, `ssh` reads the end of its input and exits.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -18,6 +17,7 @@ import { AGENT_SOCKET, CONTROL_SOCKET, type MasterSettings, prepareCommand } fro
 import { ControlConnection } from "./control-connection";
 import { explainFailure, localFault } from "./failure";
 import { readPresentedKey } from "./host-keys";
+import { endWithThisProcess } from "./watchdog";
 
 const STDERR_TAIL_BYTES = 8192;
 /** Milliseconds between checks for the control socket, which `ssh` creates once it has logged in. */
@@ -73,6 +73,7 @@ export class Master {
         const child = spawn("ssh", args, { env, detached: true }).on("error", onError);
         if (child.pid === undefined) return;
         this.child = child;
+        endWithThisProcess(child, directory);
         this.relay(child);
         const stderr = new StreamTail(child.stderr, STDERR_TAIL_BYTES);
         child.once("close", () => this.onExit(directory, stderr.toString()));
