@@ -8,10 +8,12 @@ import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
 import type { RawObject } from "../../provider/model/raw-object";
 import { startSimulation } from "../world/sim";
 import { checkAndCreate } from "../world/sim/node-inputs";
+import { hardenedConnection } from "../world/support/hardened-access";
 import { MINIMAL_INPUTS } from "../world/support/node-builders";
-import { controller, newRun } from "../world/support/provider";
+import { controller, newRun, worker } from "../world/support/provider";
 import { skipWithout } from "../world/support/prerequisites";
 import { TestSshConfig } from "../world/support/ssh-config";
+import { TestCluster } from "../world/support/test-cluster";
 
 describe("a node with connection.openSsh", () => {
     const limits = { dialErrorLimit: 10, perDialTimeout: 15 };
@@ -27,6 +29,12 @@ describe("a node with connection.openSsh", () => {
         for (const [changes, property] of [
             [{ connection: { openSsh: "yes" } }, "connection.openSsh"],
             [{ connection: { openSsh: true, proxy: { host: "b" } } }, "connection.proxy"],
+            [{ connection: { openSsh: { client: "yes" } } }, "connection.openSsh.client"],
+            [{ connection: { openSsh: { client: true }, password: "p" } }, "connection.password"],
+            [
+                { cluster: { controllers: ["c1"], connection: { openSsh: { client: true }, password: "p" } } },
+                "cluster.connection.password",
+            ],
             [{ connection: { openSsh: true, user: "a;b" } }, "connection.user"],
             [{ connection: { openSsh: { configFile: "a;b" } } }, "connection.openSsh.configFile"],
             [{ connection: { openSsh: { options: { "User x": "y" } } } }, "connection.openSsh.options"],
@@ -38,6 +46,31 @@ describe("a node with connection.openSsh", () => {
                 failures.map((failure) => failure.property),
                 [property],
             );
+        }
+    });
+
+    it("switches to the local ssh and back by an update that keeps its pin and restarts nothing", async function () {
+        skipWithout(this, "sshd");
+        const world = await TestCluster.start(["w1"]);
+        try {
+            const { id, outs: adopted } = await world.create("w1");
+            const { units } = world.sim.getHost("w1");
+            const { daemon } = units;
+            const connection = hardenedConnection(world.sim);
+            const cluster = { controllers: [world.sim.getHost("c1").address], connection };
+            let outs = adopted;
+            for (const changes of [{ connection, cluster }, {}]) {
+                const diff = await worker.diff(id, outs, await world.checkedInputs("w1", changes));
+                assert.deepEqual([diff.changes, diff.replaces ?? []], [true, []]);
+                outs = await world.update("w1", id, outs, changes);
+                assert.equal(JSON.stringify(outs["connection"]).includes('"client":true'), "connection" in changes);
+                assert.match(String(outs["hostKey"]), /^SHA256:/);
+                assert.equal(outs["hostKey"], adopted["hostKey"]);
+                assert.equal(units.daemon, daemon);
+            }
+            world.sim.assertInvariants();
+        } finally {
+            await world.close();
         }
     });
 

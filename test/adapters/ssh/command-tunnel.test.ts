@@ -31,7 +31,7 @@ const BLACK_HOLE = `const server = require("node:net").createServer().listen({ h
 
 const CLIENTS: Readonly<Record<string, Partial<BorrowingConnection>>> = {
     "the built-in client": {},
-    "the local ssh": { openSsh: isolatedOpenSsh() },
+    "the local ssh @long": { openSsh: isolatedOpenSsh() },
 };
 
 for (const [clientName, client] of Object.entries(CLIENTS))

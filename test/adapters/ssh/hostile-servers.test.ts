@@ -15,7 +15,7 @@ import { soon } from "../host/over-sshd";
 
 const HOST = "127.0.0.1";
 
-describeWithBothClients("a misbehaving SSH server", (client) => {
+describeWithBothClients("a misbehaving SSH server @long", (client) => {
     let sshd: TestSshd;
     const pool = new SshPool();
     const ends: (() => unknown)[] = [];
@@ -121,10 +121,9 @@ describeWithBothClients("a misbehaving SSH server", (client) => {
         assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*MaxStartups/);
     });
 
-    // `ssh` sends its probes in real time.
-    const tag = client.openSsh === undefined ? "" : " @long";
-    it(`is detected if it vanishes or its responses are dropped during a command${tag}`, async () => {
+    it("is detected if it vanishes or its responses are dropped during a command", async () => {
         const way = await link();
+        // `ssh` sends its probes in real time.
         const clock = client.openSsh ? undefined : install({ toFake: ["setInterval", "clearInterval"] });
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection({ port: way.port }));

@@ -13,7 +13,7 @@ import { HOST, soon } from "../host/over-sshd";
 /** Not retryable: a rejected login must never make the host count as dead (safety.md 25). */
 const REJECTED = { retryable: false, message: /authentication failed for user root/ };
 
-describeWithBothClients("a key that sshd does not accept yet", (client) => {
+describeWithBothClients("a key that sshd does not accept yet @long", (client) => {
     let files: TestSshConfig;
     let sshd: TestSshd;
     let link: FaultyProxy;

@@ -18,6 +18,7 @@ export interface Operation {
     readonly title: string;
     readonly settled: readonly string[];
     readonly node: string;
+    readonly isHardened?: boolean;
     readonly prepare?: (world: TestCluster) => Promise<State>;
     /** What the simulation may see besides. */
     readonly except?: RegExp;
@@ -92,7 +93,7 @@ export function reinstalling(node: string, settled: readonly string[]): Operatio
 async function undisturbed(
     operation: Operation,
 ): Promise<{ readonly end: object; readonly moments: readonly KillPoint[] }> {
-    const world = await TestCluster.start(operation.settled);
+    const world = await TestCluster.start(operation.settled, operation);
     try {
         const before = (await operation.prepare?.(world)) ?? NO_STATE;
         const watch = new ChangeRecorder(world.sim, undefined);
@@ -120,7 +121,7 @@ function mayPass({ change, occurrence }: KillPoint): boolean {
 
 /** Killed at that moment, run again, and at rest. */
 async function interrupted(operation: Operation, moment: KillPoint): Promise<object> {
-    const world = await TestCluster.start(operation.settled);
+    const world = await TestCluster.start(operation.settled, operation);
     try {
         const before = (await operation.prepare?.(world)) ?? NO_STATE;
         const watch = new ChangeRecorder(world.sim, moment);

@@ -1,6 +1,7 @@
 /** Replaces the clock and the timers of this process with virtual time. */
 import { webcrypto } from "node:crypto";
 import { subscribe } from "node:diagnostics_channel";
+import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { performance as realPerformance } from "node:perf_hooks";
 import { install } from "@sinonjs/fake-timers";
@@ -19,9 +20,11 @@ const DAYS_AGO = 30;
  * From now on, the clock jumps to the next timer whenever the process is idle. Long waits take no real time, and a busy
  * machine causes no timeouts. The provider and the simulated servers must all run in this process to share the clock,
  * and their connections are therefore in memory.
+ *
+ * `withRealSsh` (Linux only) uses the real protocols instead, and also waits until every child process is asleep.
  */
-export function useVirtualTime(): void {
-    useTransport("memory");
+export function useVirtualTime({ withRealSsh = false } = {}): void {
+    useTransport(withRealSsh ? "wire" : "memory");
     skipProviderSerialization();
     const { nodeTiming } = realPerformance;
     // grpc-js does not set TCP_NODELAY, so a response in two segments would wait 40 ms for a delayed ACK.
@@ -39,6 +42,9 @@ export function useVirtualTime(): void {
         const events = nodeTiming.uvMetricsInfo.events + Link.deliveries;
         idleTurns = events === lastEvents ? idleTurns + 1 : 0;
         lastEvents = events;
+        // The first of the two checks leaves time to read what a child wrote before it fell asleep.
+        if (withRealSsh && idleTurns > 0 && idleTurns % (IDLE_TURNS / 2) === 0 && hasBusyChild(process.pid))
+            idleTurns = 0;
         if (idleTurns >= IDLE_TURNS && !hasPendingWork()) {
             idleTurns = 0;
             clock.next();
@@ -46,6 +52,19 @@ export function useVirtualTime(): void {
         setImmediate(poll);
     };
     setImmediate(poll);
+}
+
+function hasBusyChild(pid: number | string): boolean {
+    try {
+        const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+        return children.some(
+            (child) => !readFileSync(`/proc/${child}/stat`, "utf8").includes(") S ") || hasBusyChild(child),
+        );
+    } catch (error) {
+        // A descendant has just exited.
+        if (pid !== process.pid) return true;
+        throw error;
+    }
 }
 
 /** Returns a function that counts the pending Web Crypto calls, which Node.js does not list as active resources. */

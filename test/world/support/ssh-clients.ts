@@ -16,7 +16,9 @@ export function isolatedOpenSsh(options: Readonly<Record<string, string>> = {}):
 /** The connection settings that select a client. */
 export type SshClient = Pick<Connection, "openSsh">;
 
+/** A tag at the end of the title, such as the one for long tests, applies only to the local `ssh`. */
 export function describeWithBothClients(title: string, tests: (client: SshClient) => void): void {
-    describe(`${title}, with the built-in client`, () => tests({}));
-    describe(`${title}, with the local ssh`, () => tests({ openSsh: isolatedOpenSsh() }));
+    const [subject, ...tags] = title.split(/(?= @)/);
+    describe(`${subject}, with the built-in client`, () => tests({}));
+    describe(`${subject}, with the local ssh${tags.join("")}`, () => tests({ openSsh: isolatedOpenSsh() }));
 }

@@ -12,6 +12,7 @@ import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
 import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
 import { setLogLevel } from "./environment";
+import { forbidForwarding, hardenedConnection } from "./hardened-access";
 import { READ_ONLY_SCRIPTS } from "./read-only-scripts";
 import { controller, newRun, worker } from "./provider";
 import type { StoredResource } from "./replacement";
@@ -25,6 +26,8 @@ let clusterCount = 0;
 interface TestClusterOptions extends Pick<SimulationOptions, "speed" | "clockSkew"> {
     /** The k0s version on all machines. */
     readonly k0s?: string;
+    /** The hosts forbid port forwarding, and are reached with `openSsh.client` and `tunnel`. */
+    readonly isHardened?: boolean;
 }
 
 /** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
@@ -32,11 +35,14 @@ export class TestCluster {
     /** The provider's memory of one Pulumi command. Until a kill sets this field, a test's clusters share one run. */
     private run: Run | undefined;
 
-    private constructor(readonly sim: Simulation) {}
+    private constructor(
+        readonly sim: Simulation,
+        private readonly connection: RawObject | undefined,
+    ) {}
 
     /** Bootstraps c1 and joins the machines in `joined`. The other machines stay blank. */
     static async start(joined: readonly string[], options: TestClusterOptions = {}): Promise<TestCluster> {
-        const { speed = 40, clockSkew = 0, k0s } = options;
+        const { speed = 40, clockSkew = 0, k0s, isHardened = false } = options;
         const seed = (clusterCount += 1);
         const subnet = `10.${78 + Math.floor(seed / 250)}.${seed % 250}`;
         const sim = await startSimulation({ speed, flapNewNodes: false, seed, clockSkew });
@@ -44,7 +50,8 @@ export class TestCluster {
             sim.addHost(name, { address: `${subnet}.${suffix}`, ...(k0s && { k0s }) });
         sim.bootstrapController("c1");
         for (const name of joined) sim.addJoinedNode(name, name.startsWith("w") ? "worker" : "controller+worker");
-        return new TestCluster(sim);
+        if (isHardened) forbidForwarding(sim);
+        return new TestCluster(sim, isHardened ? hardenedConnection(sim) : undefined);
     }
 
     static providerFor(name: string): NodeProvider {
@@ -144,7 +151,7 @@ export class TestCluster {
     }
 
     private hostInputs(name: string): RawObject {
-        return { host: this.sim.getHost(name).address, connection: this.sim.connectionArgs(name) };
+        return { host: this.sim.getHost(name).address, connection: this.connection ?? this.sim.connectionArgs(name) };
     }
 }
 

@@ -3,9 +3,9 @@ import { parseArgs } from "node:util";
 import { useVirtualTime } from "../../engine/virtual-time";
 import { TrialRandom } from "../random";
 import { describeRequest, drawGlitch, formatGlitch, listFailedReads, parseGlitch } from "./cases";
-import { SITUATIONS, type Situation } from "./guards";
+import { SITUATIONS } from "./guards";
 import { PLANTED_BUGS, type PlantedBug } from "./planted";
-import { type Glitch, isBrief, play, type Trial, violationsOf } from "./trial";
+import { type Glitch, isBrief, play, type PlayedSituation, type Trial, violationsOf } from "./trial";
 
 const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -15,6 +15,7 @@ const { values, positionals } = parseArgs({
         reads: { type: "string" },
         glitch: { type: "string" },
         list: { type: "boolean", default: false },
+        hardened: { type: "boolean", default: false },
         planted: { type: "boolean", default: false },
     },
 });
@@ -27,10 +28,10 @@ const totals = { trials: 0, failed: 0, brief: 0, finished: 0 };
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 const summarize = (text: string): string => text.replaceAll("\n", " | ").slice(0, 400);
 
-function situationOf(name: string): Situation {
+function situationOf(name: string): PlayedSituation {
     const situation = SITUATIONS[name];
     if (situation === undefined) throw new Error(`a situation must be one of ${Object.keys(SITUATIONS).join(", ")}`);
-    return situation;
+    return { ...situation, isHardened: values.hardened };
 }
 
 function parseCount(text: string): number {
@@ -95,7 +96,7 @@ async function search({ title, patches, situation: name, glitch: kind, at, viola
 }
 
 async function main(): Promise<number> {
-    useVirtualTime();
+    useVirtualTime({ withRealSsh: values.hardened });
     if (values.planted) for (const bug of PLANTED_BUGS) await search(bug);
     else for (const name of positionals.length > 0 ? positionals : Object.keys(SITUATIONS)) await sweep(name);
     const { trials, failed, brief, finished } = totals;

@@ -8,6 +8,7 @@ import type { Patch } from "../../engine/simulated-process";
 import { invariantViolations } from "../../sim/invariants";
 import { Random } from "../../sim/model/random";
 import type { SimRequest } from "../../sim/model/requests";
+import { forbidForwarding, hardenedConnection } from "../../support/hardened-access";
 import { READ_ONLY_SCRIPTS } from "../../support/read-only-scripts";
 import { BRIEF_SECONDS, REQUEST_GLITCHES, TIMED_GLITCHES } from "./glitches";
 import type { Situation } from "./guards";
@@ -20,6 +21,11 @@ export interface Glitch {
     /** Only a timed glitch has a duration and a host. */
     readonly seconds?: number;
     readonly host?: string;
+}
+
+export interface PlayedSituation extends Situation {
+    /** The hosts forbid port forwarding, and are reached with `openSsh.client` and `tunnel`. */
+    readonly isHardened?: boolean;
 }
 
 export interface Trial {
@@ -47,7 +53,7 @@ export function isRead({ type, what }: SimRequest): boolean {
 }
 
 /** Requires virtual time. The same arguments give the same requests, up to the glitch. */
-export async function play(situation: Situation, glitch?: Glitch, patches?: readonly Patch[]): Promise<Trial> {
+export async function play(situation: PlayedSituation, glitch?: Glitch, patches?: readonly Patch[]): Promise<Trial> {
     // Each simulated provider process has added a listener, which would keep it in memory.
     for (const stream of [process.stdout, process.stderr]) stream.removeAllListeners("error");
     // The provider's locks add jitter, and Kubernetes truncates its timestamps to seconds.
@@ -55,7 +61,12 @@ export async function play(situation: Situation, glitch?: Glitch, patches?: read
     Math.random = () => jitter.next();
     await new Promise((resolve) => setTimeout(resolve, 60_000 - (Date.now() % 60_000)));
     return withSimulation({ seed: 1, patches }, async (sim, stack) => {
-        const scene = await Scene.adopt(sim, stack, { plain: true, balancer: "nlb", ...situation.start });
+        const start = { plain: true, balancer: "nlb", ...situation.start } as const;
+        const hardened = situation.isHardened && {
+            all: { ...start.all, connection: hardenedConnection(sim, stack.bastion.port) },
+        };
+        const scene = await Scene.adopt(sim, stack, { ...start, ...hardened });
+        if (hardened) forbidForwarding(sim);
         situation.prepare?.(scene);
         await scene.wait(SETTLE_SECONDS);
         return new Run(scene, situation, glitch).play();
