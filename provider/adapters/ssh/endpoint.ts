@@ -79,9 +79,15 @@ export class SshEndpoint {
                 this.triesForwarding = false;
             }
         }
-        const stream = await this.tunnel.connect({ host: address, port }, this.startRelay, deadline, startDeadline);
-        // Like a port forward, the connection keeps the login for scripts open.
-        return stream.once("close", this.connections.keepOpen());
+        // Like a port forward, the connection keeps the login for scripts open, so that `isLost` stays false.
+        const release = this.connections.keepOpen();
+        try {
+            const stream = await this.tunnel.connect({ host: address, port }, this.startRelay, deadline, startDeadline);
+            return stream.once("close", release);
+        } catch (error) {
+            release();
+            throw error;
+        }
     }
 
     private forwardPort(address: string, port: number, deadline: Deadline): Promise<Duplex> {
