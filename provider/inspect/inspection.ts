@@ -9,6 +9,7 @@ import { parseClusterQueryInputs } from "../inputs/query-inputs";
 import type { RawObject } from "../model/raw-object";
 import type { NodeInputs } from "../model/inputs";
 import { dryRun } from "../operations/dry-run";
+import { withAdviceOnce } from "../run/advice-once";
 import { Run } from "../run/run";
 import { type ObservedOutputs, inputsFromOutputs } from "../state/outputs";
 import { queryCluster } from "./cluster";
@@ -77,13 +78,30 @@ export async function inspect(
             Promise.all(targets.map((target) => withProgress(target.name, inspectHost(run, target, timeout)))),
             Promise.all(clusterArgs.map((cluster) => withProgress("the cluster", inspectCluster(cluster, timeout)))),
         ]);
-        return { hosts, clusters };
+        // Repeated advice is kept where the report prints it first, which is with the cluster.
+        const describe = (error: unknown): string =>
+            messageOf(error instanceof MkeError ? withAdviceOnce(run, "log", error) : error);
+        const clusterReports = clusters.map((result) =>
+            "failure" in result ? { error: describe(result.failure) } : result,
+        );
+        return {
+            hosts: hosts.map((result) =>
+                "failure" in result ? failedHostReport(result.identity, describe(result.failure)) : result,
+            ),
+            clusters: clusterReports,
+        };
     } finally {
         closeAll();
     }
 }
 
-async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, timeout: number): Promise<HostReport> {
+interface Failed {
+    readonly failure: unknown;
+}
+
+type HostResult = HostReport | (Failed & { readonly identity: Pick<HostReport, "name" | "host" | "role"> });
+
+async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, timeout: number): Promise<HostResult> {
     const { host, role, timeouts } = inputs;
     const identity = { name, host, role };
     const inputsWithTimeout = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
@@ -92,8 +110,8 @@ async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, 
     } catch (error) {
         // The "helper" is the controller through which the cluster is accessed.
         const hasNoHelper = error instanceof MkeError && error.details.stage === FIND_HELPER_STAGE;
+        if (!hasNoHelper) return { identity, failure: error };
         const report = failedHostReport(identity, messageOf(error));
-        if (!hasNoHelper) return report;
         const service = await probeService({ inputs: inputsWithTimeout, state: state ?? {} });
         return { ...report, clusterUnavailable: true, ...omitUndefined({ service }) };
     }
@@ -107,13 +125,13 @@ function distinctClusters(targets: readonly InspectionTarget[]): RawObject[] {
     return [...clusters].map(([id, { controllers }]) => ({ controllers, id }));
 }
 
-async function inspectCluster(cluster: RawObject, timeout: number): Promise<Inspection["clusters"][number]> {
+async function inspectCluster(cluster: RawObject, timeout: number): Promise<Inspection["clusters"][number] | Failed> {
     try {
         const inputs = parseClusterQueryInputs({ cluster, timeout });
         const report = await queryCluster({ ...inputs, optional: false }, { name: "cluster" });
         return report ?? { error: "no controller is reachable" };
     } catch (error) {
-        return { error: messageOf(error) };
+        return { failure: error };
     }
 }
 

@@ -4,6 +4,7 @@ import { renameSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { findHardenedHostError } from "../../../provider/basics/errors";
+import { pulumiMke } from "../../cli/command";
 import { skipWithout } from "../../world/support/prerequisites";
 import { TestSshConfig } from "../../world/support/ssh-config";
 import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
@@ -49,6 +50,17 @@ describe("a host that accepts only user certificates", () => {
 
     it("leads to openSsh.client if the certificate is a CertificateFile", () =>
         followAdvice(`IdentityFile ${config.path("apart")}`, `CertificateFile ${config.path("certificate")}`));
+
+    it("gets that advice once from inspect, for all hosts", async () => {
+        const configFile = config.write(`IdentityFile ${config.path("named")}`);
+        const connection = { openSsh: { configFile }, user: "root", port: sshd.port };
+        const file = config.file(
+            "hosts.yaml",
+            JSON.stringify({ connection, controllers: ["c1", "c2"], workers: ["w1"] }),
+        );
+        const { stdout } = await pulumiMke(["inspect", file]);
+        assert.equal(stdout.split("--ssh-client").length - 1, 1);
+    });
 
     it("does not mention certificates if there is none", async () => {
         await assert.rejects(logIn([`IdentityFile ${config.path("plain")}`], false), (error: Error) => {
