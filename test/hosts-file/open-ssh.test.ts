@@ -37,6 +37,17 @@ describe("OpenSSH settings in a hosts file", () => {
         assert.equal(new Ajv().validate(hostsSchema(), file), true);
     });
 
+    it("select the local ssh in the file, or by the caller unless a host specifies its client", () => {
+        const own = (client: boolean) => ({ connection: { openSsh: { client } }, controllers: ["c1"] });
+        assertInputs(read(JSON.stringify(own(true))), { connection: own(true).connection });
+        assert.equal(new Ajv().validate(hostsSchema(), own(true)), true);
+        const options = { openSsh: { client: true } };
+        assertInputs(read(JSON.stringify(own(false)), options), { connection: own(false).connection });
+        assertInputs(read(k0sctl("role: controller, openSSH: { address: c1, keyPath: ~/id }"), options), {
+            connection: { openSsh: { client: true, identityFile: "~/id" } },
+        });
+    });
+
     it("can be enabled by the caller for hosts without a bastion, which keeps the key out of the inputs", () => {
         const text = `hosts: [{ role: controller, ${SSH} }, { role: worker, ssh: { address: w1, bastion: { address: b } } }]`;
         assert.deepEqual(
