@@ -65,13 +65,13 @@ export async function resolveRoute(
             ? await loadClient().prepareClient({ connection, settings, config, knownHost }, deadline)
             : await prepareBuiltInClient(sshSettings, config, deadline);
     const route = { hostName: config.hostName, sshSettings, knownHost, ...login };
-    const onSpawn = settings.client === true ? loadClient().endWithThisProcess : undefined;
+    const options = settings.client === true ? loadClient().proxyOptions() : {};
     if (config.proxyJump !== undefined) {
         const args = await jumpArguments(config, config.proxyJump, settings, deadline);
-        return { ...route, openStream: proxyJump(config.proxyJump, args, onSpawn) };
+        return { ...route, openStream: proxyJump(config.proxyJump, args, options) };
     }
     if (config.proxyCommand === undefined) return { ...route, openStream: undefined };
-    return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command"), onSpawn) };
+    return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command"), options) };
 }
 
 async function prepareBuiltInClient(

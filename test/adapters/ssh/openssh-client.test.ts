@@ -151,6 +151,10 @@ describe("connection.openSsh.client with a real sshd", () => {
                 withEnvironment(prompting, () => logIn(["BatchMode no"])),
                 RESPONSE,
             );
+            await assert.rejects(
+                withEnvironment(prompting, () => logIn(["Host node", "ProxyJump first,second"])),
+                RESPONSE,
+            );
             assert.equal(existsSync(config.path("asked")), false);
             await withEnvironment({ PULUMI_MKE_PRIVATE_KEY_PASSWORD: "open sesame" }, () => logIn([]));
         });

@@ -42,21 +42,25 @@ export class ProxyError extends Error {
     }
 }
 
-export type OnSpawn = (proxy: ChildProcessWithoutNullStreams) => void;
+/** How a proxy process is started. By default, it inherits the environment. */
+export interface ProxyOptions {
+    readonly env?: NodeJS.ProcessEnv;
+    readonly onSpawn?: (proxy: ChildProcessWithoutNullStreams) => void;
+}
 
 /** Runs the command as OpenSSH does: in the user's shell. */
-export function proxyCommand(command: string, onSpawn?: OnSpawn): () => Promise<Duplex> {
+export function proxyCommand(command: string, options: ProxyOptions = {}): () => Promise<Duplex> {
     const shell = process.env["SHELL"] || "/bin/sh";
-    return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`], onSpawn));
+    return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`], options));
 }
 
 /** Connects through the jump hosts by running `ssh -W`, so that their whole configuration applies. */
-export function proxyJump(chain: string, args: readonly string[], onSpawn?: OnSpawn): () => Promise<Duplex> {
+export function proxyJump(chain: string, args: readonly string[], options: ProxyOptions = {}): () => Promise<Duplex> {
     const [firstHop = chain] = chain.split(",");
     return () =>
         new Promise((resolve, reject) => {
             const logIn = (): Promise<void> => {
-                const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args, onSpawn);
+                const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args, options);
                 resolve(stream);
                 return stream.waitForResponse(JUMP_LOGIN_TIME);
             };
@@ -69,10 +73,10 @@ export function proxyJump(chain: string, args: readonly string[], onSpawn?: OnSp
 class ProxyStream extends Duplex {
     private readonly child: ChildProcessWithoutNullStreams;
 
-    constructor(label: string, file: string, args: readonly string[], onSpawn: OnSpawn | undefined) {
+    constructor(label: string, file: string, args: readonly string[], { env, onSpawn }: ProxyOptions) {
         super();
         // Detached from the terminal, so that a prompt fails instead of hanging behind Pulumi's display.
-        const child = (this.child = spawn(file, args, { detached: true }));
+        const child = (this.child = spawn(file, args, { detached: true, env }));
         onSpawn?.(child);
         const stderr = new StreamTail(child.stderr, STDERR_TAIL_BYTES);
         const onExit = (code: number | null, signal: string | null): void => {

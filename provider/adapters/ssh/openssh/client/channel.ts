@@ -80,6 +80,8 @@ export class ControlChannel extends Duplex implements Channel {
             case MESSAGE.success:
             case MESSAGE.failure:
                 return this.reply(type === MESSAGE.success);
+            default:
+                throw new Error(`received an unexpected SSH message (${type})`);
         }
     }
 

@@ -52,14 +52,18 @@ export function prepareCommand(
     ];
     // `ssh` uses the first value that it gets for an option, so these precede the user's.
     const args = ["-N", "-T", ...options.flatMap((option) => ["-o", option]), ...settings.hostArguments];
-    const env = {
+    const agent = settings.keys.length > 0 ? join(directory, AGENT_SOCKET) : settings.userAgent;
+    return { args, env: { ...environmentWithoutPrompts(), SSH_AUTH_SOCK: agent } };
+}
+
+/** Unlike BatchMode, this also reaches the `ssh` of every jump host. The provider's own secrets are left out. */
+export function environmentWithoutPrompts(): NodeJS.ProcessEnv {
+    return {
         ...process.env,
         [KEY_VARIABLE]: undefined,
         [PASSPHRASE_VARIABLE]: undefined,
         SSH_ASKPASS_REQUIRE: "never",
-        SSH_AUTH_SOCK: settings.keys.length > 0 ? join(directory, AGENT_SOCKET) : settings.userAgent,
     };
-    return { args, env };
 }
 
 function conditionalOverrides({ getValue, proxyCommand, proxyJump }: HostConfig): string[] {

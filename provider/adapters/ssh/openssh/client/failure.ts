@@ -20,7 +20,8 @@ const NO_COMMON_ALGORITHM =
     /^Unable to negotiate with .*?: no matching (?<kind>.*) found\. Their offer: (?<offer>\S*)/m;
 const LOCAL_FAULT = /KnownHostsCommand|unix_listener|muxserver_listen|ControlPath|in revoked keys file/;
 const KEY_CONTRADICTED = /^Host key .*(has changed|revoked)|host key for .* (has changed|is marked as revoked)/im;
-const CONNECTION_ENDED = /^(kex_exchange_identification|banner exchange|Connection (closed|reset))|Broken pipe/m;
+const CONNECTION_ENDED =
+    /kex_exchange_identification|banner exchange|Connection (closed|reset|to .* timed out)|Broken pipe/;
 const CERTIFICATE_NOTE = /^Certificate /;
 const CREDENTIAL_NOTE = /^(Load key|no such identity|sign_and_send_pubkey|Permissions \d+ for)|Permission denied \(/;
 

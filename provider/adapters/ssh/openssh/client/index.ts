@@ -9,12 +9,13 @@ import type { StartLogin } from "../../login";
 import { type HostConfig, hostArguments } from "../config";
 import { agentSocket, readIdentities } from "../identities";
 import type { KnownHost } from "../known-hosts";
+import type { ProxyOptions } from "../proxy";
 import { configError } from "../tool";
+import { environmentWithoutPrompts } from "./command";
 import { localFault } from "./failure";
 import { mayTrustCertificate } from "./host-keys";
 import { Master } from "./master";
-
-export { endWithThisProcess } from "./watchdog";
+import { endWithThisProcess } from "./watchdog";
 
 export interface ClientTarget {
     readonly connection: SshSettings;
@@ -57,6 +58,10 @@ export async function prepareClient(target: ClientTarget, deadline: Deadline): P
             return () => master.stop();
         },
     };
+}
+
+export function proxyOptions(): ProxyOptions {
+    return { env: environmentWithoutPrompts(), onSpawn: endWithThisProcess };
 }
 
 /** The settings that `ssh` would apply to a socket of its own. */

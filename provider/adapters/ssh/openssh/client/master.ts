@@ -23,7 +23,7 @@ const STDERR_TAIL_BYTES = 8192;
 /** Milliseconds between checks for the control socket, which `ssh` creates once it has logged in. */
 const POLL_INTERVAL = 5;
 /** A socket's path has at most 104 bytes, and `ssh` expands or splits most other characters. */
-const USABLE_DIRECTORY = /^\/[\w./-]{1,60}$/;
+const USABLE_DIRECTORY = /^\/[\w./-]{1,55}$/;
 
 export class Master {
     /** Private to the user, and needed only until the login has completed. */
