@@ -176,10 +176,10 @@ describe("connection.openSsh.client with a real sshd", () => {
         });
 
         it("does not override the pin, which is checked for each key type before any login", async () => {
-            // A login would fail differently.
-            certifyUser(EXPIRED);
+            const { logins } = sshd;
             const message = /the pinned key is SHA256:A+, the host presented ecdsa\S+ \S+, ssh-ed25519 \S+, ssh-rsa /;
             await assert.rejects(logIn(STRICT, {}, OTHER_FINGERPRINT), { name: "HostKeyError", message });
+            assert.equal(sshd.logins, logins);
         });
 
         it("is refused, but not as another machine, if it has expired or names another host", async () => {

@@ -92,6 +92,11 @@ export class TestSshd {
         };
     }
 
+    /** The number of successful logins so far. */
+    get logins(): number {
+        return readFileSync(join(this.directory, "log"), "utf8").match(/^Accepted /gm)?.length ?? 0;
+    }
+
     stop(): void {
         this.daemon.kill("SIGTERM");
         rmSync(this.directory, { recursive: true, force: true });
