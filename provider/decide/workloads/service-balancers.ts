@@ -36,10 +36,11 @@ export interface TargetFacts extends Pick<ClusterFacts, "nodes" | "members" | "c
 export function findAwaitedTargets(facts: TargetFacts): NodeObject[] {
     const { nodeName, remainingNames, drainingNames, now } = facts;
     const targets = facts.nodes.filter(
-        (node) => node.ready && !(BALANCER_EXCLUSION_LABEL in node.labels) && !isControllerNode(node, facts),
+        (node) => !(BALANCER_EXCLUSION_LABEL in node.labels) && !isControllerNode(node, facts),
     );
     if (!targets.some(({ name }) => name === nodeName)) return [];
     const others = targets.filter(({ name }) => name !== nodeName && !drainingNames.includes(name));
-    if (others.some(({ readySince }) => now - readySince >= REGISTRATION_SECONDS * 1000)) return [];
+    if (others.some(({ ready, readySince }) => ready && now - readySince >= REGISTRATION_SECONDS * 1000)) return [];
+    // A NotReady worker is awaited too, because a new Node flaps about a minute after it registers (observed.md 1).
     return others.filter(({ name }) => remainingNames.includes(name));
 }
