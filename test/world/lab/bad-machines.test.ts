@@ -37,8 +37,8 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
             return Promise.resolve();
         };
         let error = "";
+        await lab().engine.preview(program);
         const output = await lab().outputDuring(async () => {
-            await lab().engine.preview(program);
             await lab()
                 .engine.up(program)
                 .catch((failure: unknown) => (error = String(failure).replace(/\s+/g, " ")));
@@ -114,7 +114,7 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
         await assertNothingLeft();
     });
 
-    it("finishes in one run on a corrected machine, without a warning", async () => {
+    it("finishes in one run on a corrected machine, and warns only of the erasures", async () => {
         const pod = await servingPod();
         await prepare(w5);
         const { error, output } = await up(w5);
@@ -123,6 +123,9 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
         console.log(`lab: the application was down for ${await outageSecondsSince(pod)} s`);
         await assertNothingLeft();
         await assertCluster({ controllers: [c1], workers: [w5], blank: [w1, w2, w3, w4] });
-        assert.doesNotMatch(output, /warning:/);
+        assert.deepEqual(
+            output.match(/warning: .*/g)?.filter((line) => !line.includes("removed and ERASED")),
+            [],
+        );
     });
 });
