@@ -9,6 +9,7 @@ import {
     isAdministrators,
     type ObjectEvidence,
     objectsIn,
+    objectsKeptBy,
     type StackFacts,
     type StackFile,
     versionsOf,
@@ -42,7 +43,9 @@ export function listDropped(facts: StackFacts): string[] {
 /** Undefined for a file that pulumi-mke has written without a record, as releases up to 0.14.0 did. */
 export function originOf(facts: StackFacts, evidence: ObjectEvidence, name: string): EntryOrigin | undefined {
     const versions = versionsOf(facts, name);
-    const wasFoundInPlace = versions.some(({ source, entry }) => source === "found" && entry !== undefined);
+    const wasFoundInPlace = versions.some(
+        ({ source, entry, sha256 }) => source === "found" && (entry !== undefined || sha256 === facts.declared[name]),
+    );
     if (wasFoundInPlace || takesOverObjects(facts, evidence, name)) return "adopted";
     const recorded = facts.origins[name];
     if (recorded !== undefined) return recorded;
@@ -77,5 +80,5 @@ export function fateOf(facts: StackFacts, evidence: ObjectEvidence, name: string
 
 /** The objects in any controller's version of a manifest. */
 export function objectsOfManifest(facts: StackFacts, evidence: ObjectEvidence, name: string): ObjectId[] {
-    return objectsIn(evidence, versionsOf(facts, name).map(sha256Of));
+    return objectsKeptBy(facts, evidence, versionsOf(facts, name).map(sha256Of));
 }

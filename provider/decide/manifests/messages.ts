@@ -11,10 +11,9 @@ import { among, checksumsOf, except, listDifferences, objectsIn, type StackCopy,
 
 const STACK_LABEL = "k0s.k0sproject.io/stack";
 
-const REASONS_TO_STAY: Readonly<Record<Exclude<Fate, "declared" | "deleted">, string>> = {
+const REASONS_TO_STAY: Readonly<Record<Exclude<Fate, "declared" | "undecided" | "deleted">, string>> = {
     released: "the file or one of its objects existed before its entry",
     unrecorded: "an earlier release has written it, and its objects hold data",
-    undecided: "a controller that is unreachable or has yet to join may declare it",
 };
 
 export function findRefusal({ facts, plan }: PlannedStack): Omit<ErrorDetails, "stage"> | undefined {
@@ -53,17 +52,25 @@ function describeSafeMove(objects: readonly StackObject[]): string {
 export function describeDroppedEntries({ facts, evidence, plan }: PlannedStack): string[] {
     return Object.entries(plan.fates).flatMap(([name, fate]) => {
         if (fate === "declared" || versionsOf(facts, name).length === 0) return [];
-        if (fate !== "deleted")
+        if (fate === "undecided")
             return (
-                `${name} is released from \`files\`, and stays with its objects: ${REASONS_TO_STAY[fate]}\n` +
-                "To delete those objects, delete the file on every controller."
+                `${name} stays for now, because a controller that is unreachable or has yet to join may declare it\n` +
+                "The update or join of that controller, or of its successor, may still delete the file and its objects."
             );
+        if (fate !== "deleted") return describeRelease(name, REASONS_TO_STAY[fate]);
         const staying = objectsIn(evidence, Object.values(plan.files));
         const lost = except(among(evidence.live, objectsOfManifest(facts, evidence, name)), staying);
         return lost.length === 0
             ? []
             : describeDeletion(`k0s DELETES the objects of ${name}, whose \`files\` entry is dropped`, lost);
     });
+}
+
+export function describeRelease(name: string, reason: string): string {
+    return (
+        `${name} is released from \`files\`, and stays with its objects: ${reason}\n` +
+        "To delete those objects, delete the file on every controller."
+    );
 }
 
 /** Names every object that holds data, however many there are. */

@@ -17,6 +17,7 @@ import {
     listDifferences,
     type ObjectEvidence,
     objectsIn,
+    objectsKeptBy,
     type StackCopy,
     type StackFacts,
     type StackFile,
@@ -146,7 +147,7 @@ function findMoved(
     const dropped = listDropped(facts).filter((name) => !facts.declaredElsewhere.includes(name));
     const droppedSums = dropped.flatMap((name) => versionsOf(facts, name).map(({ sha256 }) => sha256));
     const leaving = except(
-        among(evidence.live, objectsIn(evidence, [...superseded, ...droppedSums])),
+        among(evidence.live, objectsKeptBy(facts, evidence, [...superseded, ...droppedSums])),
         objectsIn(evidence, Object.values(without(files, dropped))),
     );
     const declared = [...evidence.declared.here, ...evidence.declared.elsewhere];

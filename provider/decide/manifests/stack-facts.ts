@@ -102,6 +102,21 @@ export function objectsIn({ bySha256 }: ObjectEvidence, checksums: readonly stri
     return [...new Set(checksums)].flatMap((sha256) => bySha256.get(sha256) ?? []);
 }
 
+/**
+ * The objects that k0s deletes together with these files. It applies no stack that has an invalid file, so the objects
+ * of that file's last valid version are still live, although no file describes them.
+ */
+export function objectsKeptBy(facts: StackFacts, evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
+    const objects = objectsIn(evidence, checksums);
+    if (!hasInvalidFile(evidence, checksums)) return objects;
+    const present = copiesOf(facts).flatMap((copy) => Object.values(checksumsOf(copy)));
+    return [...objects, ...except(evidence.live, objectsIn(evidence, present))];
+}
+
+function hasInvalidFile({ bySha256 }: ObjectEvidence, checksums: readonly string[]): boolean {
+    return checksums.some((sha256) => bySha256.get(sha256) === undefined);
+}
+
 /** The objects that are also among `others`. */
 export function among<T extends ObjectId>(objects: readonly T[], others: readonly ObjectId[]): T[] {
     return objects.filter((object) => others.some((other) => isSameObject(object, other)));
@@ -113,6 +128,5 @@ export function except<T extends ObjectId>(objects: readonly T[], others: readon
 
 /** The live objects that k0s would delete if its leader had these files. */
 export function findLacking(evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
-    const hasInvalidFile = checksums.some((sha256) => evidence.bySha256.get(sha256) === undefined);
-    return hasInvalidFile ? [] : except(evidence.live, objectsIn(evidence, checksums));
+    return hasInvalidFile(evidence, checksums) ? [] : except(evidence.live, objectsIn(evidence, checksums));
 }

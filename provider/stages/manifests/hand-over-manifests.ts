@@ -3,14 +3,14 @@ import { checkOrWarn } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
-import { describeElectionRisks, describeRetired } from "../../decide/manifests/messages";
+import { describeElectionRisks, describeRelease, describeRetired } from "../../decide/manifests/messages";
 import { isReplicated, planInheritance } from "../../decide/manifests/plan-handover";
 import { LEADER_LEASE } from "../../decide/settings/cluster-checks";
-import { stackOf } from "../../model/machine/manifest-files";
-import type { HostOperation } from "../operation";
+import { manifestsAmong, stackOf } from "../../model/machine/manifest-files";
+import type { HostOperation, MemberHost } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { installManifests } from "./install-manifests";
-import { listProbedManifests } from "./read-manifests";
+import { listPreviouslyDeclared, listProbedManifests } from "./read-manifests";
 import { openOthers, type Survey, surveyStacks } from "./survey-stacks";
 
 const UNREACHABLE_WARNING =
@@ -59,6 +59,9 @@ async function handOver(operation: HostOperation, isLeader: boolean, deadline: D
     if (ownStacks.length === 0 && !isLeader) return;
     const { others: heirs, isIncomplete } = await openOthers(operation);
     if (isIncomplete && isLeader && ownStacks.length > 0) log.warn(UNREACHABLE_WARNING);
+    if (!isIncomplete)
+        for (const name of listLastEntries(operation, heirs))
+            log.warn(describeRelease(name, "its last entry leaves with this controller"));
     // The next leader also applies the stacks that this one lacks.
     const otherStacks = heirs.flatMap((heir) => listProbedManifests(heir.hostFacts, cluster.config).map(stackOf));
     const stacks = isLeader ? [...ownStacks, ...otherStacks] : ownStacks;
@@ -74,6 +77,20 @@ async function handOver(operation: HostOperation, isLeader: boolean, deadline: D
         await bequeath(operation, survey, isLeader, deadline);
     }
     warnings.forEach((warning) => log.warn(warning));
+}
+
+/** The manifests that only the departing controller declares. In a replacement, the successor's join decides on them. */
+function listLastEntries(operation: HostOperation, heirs: readonly MemberHost[]): string[] {
+    const { hostFacts, cluster, inputs, handover, departures } = operation;
+    const isReplaced = departures().declaredNodes.some(({ owner }) => owner === inputs.owner);
+    if (isReplaced || handover?.kind === "destroy") return [];
+    const remaining = heirs.flatMap((heir) =>
+        heir.programFiles === undefined
+            ? listPreviouslyDeclared(heir)
+            : Object.keys(manifestsAmong(heir.programFiles, heir.inputs.dataDir)),
+    );
+    const present = listProbedManifests(hostFacts, cluster.config);
+    return listPreviouslyDeclared(operation).filter((name) => present.includes(name) && !remaining.includes(name));
 }
 
 async function bequeath(

@@ -19,12 +19,25 @@ const SHOP = manifestPath("platform/shop");
 const RELEASED = /warning.*platform\/shop.yaml is released from `files`, and stays with its objects/;
 const ORIGINS = "pulumi-mke/manifests";
 const SETTINGS = "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: settings, namespace: default }\n";
+const INVALID = `${namespaces("shop")}labels: [\n`;
 const NO_DNS = ["--disable-components=coredns"];
 
 const withFile = (manifest: string, content: string) => ({ files: { [manifestPath(manifest)]: { content } } });
 
 function annotationsOf({ sim }: Scene): Record<string, string> {
     return sim.cluster.store.get(RESOURCES.namespaces, "kube-system")?.metadata.annotations ?? {};
+}
+
+function deleteRecord({ sim }: Scene): void {
+    sim.cluster.store.update(RESOURCES.namespaces, "kube-system", ({ metadata }) => {
+        Reflect.deleteProperty(metadata.annotations ?? {}, ORIGINS);
+    });
+}
+
+async function breakShop(scene: Scene): Promise<void> {
+    await scene.up({ plane: declaring("platform/shop") });
+    await scene.wait(5);
+    await scene.up({ plane: withFile("platform/shop", INVALID) });
 }
 
 async function retire(scene: Scene, hosts: string): Promise<void> {
@@ -87,13 +100,72 @@ describeScenes("the objects of manifests", __filename, [
     withStacks("an entry without a record deletes its manifest only if no object holds data", async (scene, stacks) => {
         const files = { ...declaring("platform/shop").files, ...withFile("platform/settings", SETTINGS).files };
         await scene.up({ plane: { files } });
-        scene.sim.cluster.store.update(RESOURCES.namespaces, "kube-system", ({ metadata }) => {
-            Reflect.deleteProperty(metadata.annotations ?? {}, ORIGINS);
-        });
+        deleteRecord(scene);
         await scene.up();
         assert.match(scene.warnings, /shop.yaml is released.*an earlier release has written it/);
         assert.deepEqual([stacks.pruned, stacks.objectsOf("platform")], [["ConfigMap/settings"], ["Namespace/shop"]]);
     }),
+    withStacks(
+        "an edit that declares what an administrator has added makes the manifest theirs",
+        async (scene, stacks) => {
+            await scene.up({ plane: declaring("platform/shop") });
+            writeManifest(scene.sim, ALL, "platform/shop", namespaces("shop", "tools"));
+            await scene.wait(5);
+            await scene.up({ plane: withFile("platform/shop", namespaces("shop", "tools")) });
+            await scene.up();
+            assert.deepEqual(stacks.pruned, []);
+            assert.match(scene.warnings, RELEASED);
+        },
+    ),
+    withStacks(
+        "an invalid manifest keeps the objects of its last valid version from a move, and names them",
+        async (scene, stacks) => {
+            await breakShop(scene);
+            assert.match(
+                await scene.tryUp({ plane: declaring("apps/shop") }),
+                /k0s would delete Namespace shop in a move/,
+            );
+            assert.deepEqual(stacks.pruned, []);
+            await scene.up();
+            assert.match(
+                scene.log.join("\n"),
+                /warning: k0s DELETES the objects of .*\nThey include.*: Namespace shop$/m,
+            );
+        },
+    ),
+    withStacks(
+        "an invalid manifest without a record is released if its last valid version holds data",
+        async (scene, stacks) => {
+            await breakShop(scene);
+            deleteRecord(scene);
+            await scene.up();
+            assert.deepEqual(stacks.pruned, []);
+            assert.match(scene.warnings, RELEASED);
+            writeManifest(scene.sim, ALL, "platform/shop");
+        },
+    ),
+    withStacks("a removal reports the manifest whose last entry leaves with it", async (scene, stacks) => {
+        await scene.up({ plane: declaring("platform/shop", "platform/tools") });
+        await scene.up({ cp: "c1 c2 c4", plane: declaring("platform/tools") });
+        assert.match(scene.warnings, RELEASED);
+        assert.doesNotMatch(scene.warnings, /tools/);
+        assert.deepEqual([stacks.pruned, filesOn(scene, "c4")], [[], ["shop.yaml", "tools.yaml"]]);
+    }),
+    withStacks(
+        "a manifest that a dead controller's successor deletes is not reported as released",
+        async (scene, stacks) => {
+            await scene.up({ plane: declaring("platform/shop") });
+            scene.sim.getHost("c3").powerOff();
+            await scene.wait(400);
+            await scene.up(
+                { cp: "c1 c2 c3=c4" },
+                { env: { PULUMI_MKE_REMOVE_UNREACHABLE: scene.sim.getHost("c3").address } },
+            );
+            assert.doesNotMatch(scene.warnings, /released/);
+            assert.match(scene.warnings, /shop.yaml stays for now.*k0s DELETES/s);
+            assert.deepEqual(stacks.pruned, ["Namespace/shop"]);
+        },
+    ),
     withStacks(
         "an adopted manifest survives a kill at each step of its edit and of its release",
         async (scene, stacks) => {
