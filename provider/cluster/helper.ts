@@ -56,7 +56,7 @@ export interface HelperRequest extends CandidateRequest {
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
     ) => Promise<readonly ControllerAddress[]>;
-    /** Called last. Its candidates are not reported if they fail, because the user has not listed them. */
+    /** Called last. The user has not listed its candidates, so only those that need another input are reported. */
     readonly readPreviousControllers?: () => Promise<PreviousControllers>;
     /** Controllers that respond, but that have rejected the caller's writes. */
     readonly rejectingHosts?: readonly string[];
@@ -96,7 +96,11 @@ async function searchHelper(request: HelperRequest, deadline: Deadline): Promise
     const tryPreviousControllers = async (): Promise<ClusterConnection | undefined> => {
         const { candidates = [], clusterId, stack } = (await request.readPreviousControllers?.()) ?? {};
         search.stack = stack;
-        return tryCandidates(candidates, [], { ...omitUndefined({ clusterId }), ...request.expectedCluster });
+        const failures: SkippedCandidate[] = [];
+        const pins = { ...omitUndefined({ clusterId }), ...request.expectedCluster };
+        const previous = await tryCandidates(candidates, failures, pins);
+        skipped.push(...failures.filter(({ hardenedHostError }) => hardenedHostError !== undefined));
+        return previous;
     };
     // A dead node can name no controller, and its successors have not joined. So step 7 must not wait for it.
     const skipDeadTarget = async (error: unknown): Promise<ClusterConnection> => {

@@ -20,7 +20,7 @@ import { describeDrift } from "../model/drift-sentences";
 import type { ObservedOutputs } from "../model/outputs";
 import { parseUpgradeRecord } from "../model/versions/upgrade";
 import type { Run } from "../run/run";
-import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs, withAddedDrift } from "../state/outputs";
+import { type NodeOutputs, diagnosticRowOf, withAddedDrift } from "../state/outputs";
 import { claimAbandonedJoins, claimUncheckedJoins } from "./inventory/join-drift";
 import { readStoredNodes } from "./inventory/lists";
 import { pickObservedOutputs } from "./observed-outputs";
@@ -48,7 +48,7 @@ function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
 async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
     const log = rowLog(diagnosticRowOf(olds), "info");
     try {
-        const inputs = inputsFromOutputs(olds);
+        const inputs = run.storedInputs(olds);
         const request = readOnlyRequestOf(newNode(run, inputs, olds));
         // Nothing is changed, so a controller may serve as its own helper.
         const self = inputs.role === "worker" ? [] : [{ host: inputs.host, connection: inputs.connection }];
@@ -115,7 +115,7 @@ async function refreshNode(
 ): Promise<ObservedOutputs | undefined> {
     const verdict = judgeTraces(olds, traces);
     if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
-    const inputs = inputsFromOutputs(olds);
+    const inputs = run.storedInputs(olds);
     if (verdict === "ask-host") {
         const probe = probeBriefly(openTarget({ inputs, state: olds }), inputs, PROBE_SECONDS);
         const host = await checkOrWarn(logOf(inputs), "its host for an interrupted operation", probe);

@@ -17,7 +17,7 @@ import type { Run } from "../run/run";
 import { inspectStartFiles } from "../stages/files/start-files";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { keepDeferredDrift } from "../state/deferred-update";
-import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "../state/outputs";
+import { type NodeOutputs, withAddedDrift } from "../state/outputs";
 import { reportUnstoredJoins } from "./inventory/join-drift";
 import { probeClusterWarnings } from "./reconcile/cluster-warnings";
 import { gatherSharedFacts } from "./reconcile/facts";
@@ -38,7 +38,7 @@ const STORED_CONNECTION_ADVICE =
  * on its host or in its cluster.
  */
 export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ id?: string; props?: NodeOutputs }> {
-    const inputs = inputsFromOutputs(outs);
+    const inputs = run.storedInputs(outs);
     const node = newNode(run, inputs, outs);
     try {
         // `keepDeferredDrift` preserves the note that an earlier run postponed an update, so that `up` retries it.

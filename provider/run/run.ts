@@ -108,6 +108,17 @@ export class Run {
     readonly inFlight = new InFlightOperations();
     private readonly clusters = new Map<string | undefined, ClusterMemory>();
 
+    /** A stored node's inputs, for connecting to its host or its cluster. They must not be stored again. */
+    storedInputs(node: NodeOutputs): NodeInputs {
+        return this.withCurrentAccess(inputsFromOutputs(node));
+    }
+
+    private withCurrentAccess(inputs: NodeInputs): NodeInputs {
+        const checked = this.program.checkedInputs();
+        const controllers = inputs.cluster.controllers.map((controller) => withBorrowedAccess(controller, checked));
+        return { ...withBorrowedAccess(inputs, checked), cluster: { ...inputs.cluster, controllers } };
+    }
+
     /** Returns the inputs for removing a node. `decide/removal/removal-settings.ts` has the source of each setting. */
     removalInputs(node: NodeOutputs): NodeInputs {
         const { program, permissions } = this;
@@ -115,9 +126,7 @@ export class Run {
         const declared = program.resourceOf(node);
         const former = program.findComponentThatDropped(node);
         const current = permissions.withCurrentCredentials(kind, inputsFromOutputs(node), former?.settings);
-        const checked = program.checkedInputs();
-        const controllers = current.cluster.controllers.map((controller) => withBorrowedAccess(controller, checked));
-        const stored = { ...withBorrowedAccess(current, checked), cluster: { ...current.cluster, controllers } };
+        const stored = this.withCurrentAccess(current);
         const resource: Declaration = {
             ...program.declarationOf(node),
             inputs: permissions.inputsOf(kind, node.owner),

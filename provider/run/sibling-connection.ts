@@ -40,12 +40,22 @@ export function withBorrowedAccess<T extends ControllerAddress & Partial<Pick<No
     stored: T,
     checkedInputs: readonly RawObject[],
 ): T {
+    if (!checkedInputs.some(isLender)) return stored;
     const lenders = checkedInputs.flatMap(hostEntriesOf);
-    if (!lenders.some(({ connection }) => hasAccessToLend(connection))) return stored;
     const { host, role = "controller", owner = "" } = stored;
     const declared = [...checkedInputs, ...lenders].find((entry) => entry["host"] === host)?.["connection"];
     const lender = declared ?? guessConnection({ role, owner }, role === "worker" ? checkedInputs : lenders);
     return { ...stored, connection: borrowAccess(stored.connection, lender) };
+}
+
+/** Cached, because each operation of a large stack asks about every node. */
+const isLenderByInputs = new WeakMap<RawObject, boolean>();
+
+function isLender(inputs: RawObject): boolean {
+    const result =
+        isLenderByInputs.get(inputs) ?? hostEntriesOf(inputs).some(({ connection }) => hasAccessToLend(connection));
+    isLenderByInputs.set(inputs, result);
+    return result;
 }
 
 /** A node's own inputs, followed by the controllers that it lists. */

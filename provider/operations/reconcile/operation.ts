@@ -25,7 +25,7 @@ import { nodeKindOf } from "../../model/inputs";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, NO_PEERS, type Operation } from "../../stages/operation";
-import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { type NodeOutputs } from "../../state/outputs";
 import { throwIfStopped } from "./cancellation";
 import { withoutConflictingDrains } from "./concurrent-drains";
 import { withSlot } from "./locks";
@@ -120,14 +120,14 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
         departures: () => run.departures(clusterId),
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
-        hostOf: (other) => openNode(run.outputs.findStoredWorker(clusterId, other)),
+        hostOf: (other) => openNode(run, run.outputs.findStoredWorker(clusterId, other)),
         volumesOf: async (other) => {
             const { name, machineId } = other;
             const state = run.outputs.findNode(clusterId, other);
             const host =
                 name === facts.nodeName
                     ? ownHostOf(facts) && session.target
-                    : (openNode(state) ?? (await openUnseen(other)));
+                    : (openNode(run, state) ?? (await openUnseen(other)));
             return host?.bindToMachine({ machineId }).volumes;
         },
         withdrawals: {
@@ -145,8 +145,8 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
 }
 
 /** Needs no probe: the stored host key is pinned, and each script that changes a volume checks the machine ID. */
-function openNode(state: NodeOutputs | undefined): HostView | undefined {
-    return state && openTarget({ inputs: inputsFromOutputs(state), state });
+function openNode(run: Run, state: NodeOutputs | undefined): HostView | undefined {
+    return state && openTarget({ inputs: run.storedInputs(state), state });
 }
 
 /** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */

@@ -63,7 +63,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
 }
 
 async function openPeer(run: Run, operation: Operation, state: NodeOutputs): Promise<HostOperation> {
-    const inputs = inputsFromOutputs(state);
+    const inputs = run.storedInputs(state);
     const { nodeName, token, peerAddress = inputs.host } = state;
     const host = await openOtherHost({ inputs, state }, { token });
     return {

@@ -12,7 +12,8 @@ import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
 import { isErasedHostOf } from "../../decide/dead-nodes/dead-nodes";
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, WorkerServer } from "../../model/cluster";
-import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { type NodeOutputs } from "../../state/outputs";
+import type { Run } from "../../run/run";
 import { resolveServers } from "./api-servers";
 import { validDependentInputs } from "./dependents";
 import { expectedPaths } from "./layout";
@@ -105,7 +106,7 @@ export async function withWorkerApiServers(
             if (!error.retryable) notAwaited.add(node.name);
         };
         const server = await queue.run(() =>
-            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs)), onFailure),
+            bestEffort(readWorkerApiServer(run, state, deadline.within(WORKER_PROBE_LIMITS.perHostMs)), onFailure),
         );
         if (server === undefined) failedNodeNames.push(node.name);
         else workerServers[node.name] = server;
@@ -119,9 +120,13 @@ export async function withWorkerApiServers(
     return { ...cluster, workerServers, unreadWorkers };
 }
 
-async function readWorkerApiServer(state: NodeOutputs, deadline: Deadline): Promise<WorkerServer | undefined> {
+async function readWorkerApiServer(
+    run: Run,
+    state: NodeOutputs,
+    deadline: Deadline,
+): Promise<WorkerServer | undefined> {
     if (deadline.expired) return undefined;
-    const worker = { inputs: inputsFromOutputs(state), state };
+    const worker = { inputs: run.storedInputs(state), state };
     const host = openTarget(worker);
     const facts = await host.probe(expectedPaths(worker), deadline);
     const url = compareMachineIds(facts.machineId, state.machineId) === "other" ? undefined : apiServerInUse(facts);

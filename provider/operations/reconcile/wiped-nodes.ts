@@ -8,7 +8,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import type { Run } from "../../run/run";
-import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { type NodeOutputs } from "../../state/outputs";
 import { siblingInputs } from "./recorded-controller";
 import { stackLog } from "./stored-outputs";
 import { probeErasedHost } from "./probe-erased";
@@ -67,7 +67,7 @@ async function isWiped(
     { host, peerAddress = host }: RecordedNode,
     stored: NodeOutputs | undefined,
 ): Promise<boolean> {
-    const inputs = stored === undefined ? siblingInputs(run, own, clusterId, { host }) : inputsFromOutputs(stored);
+    const inputs = stored === undefined ? siblingInputs(run, own, clusterId, { host }) : run.storedInputs(stored);
     // A program that pins host keys gets no unverified connection.
     const lacksPin = own.connection.hostKey !== undefined && inputs.connection.hostKey === undefined;
     const needsKey = lacksPin || risksLeakingCredentials(inputs);

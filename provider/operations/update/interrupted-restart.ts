@@ -11,7 +11,6 @@ import type { Plan } from "../../decide/tasks/facts";
 import { expandControllers } from "../../inputs/controllers";
 import type { HostFacts } from "../../model/host";
 import { verifyInterruptedRestart } from "../../pipelines/interrupted-restart";
-import { inputsFromOutputs } from "../../state/outputs";
 import { findDependentInputs } from "../reconcile/dependents";
 import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
@@ -59,7 +58,7 @@ function findAccess(
     const stored =
         run.outputs.findNode(clusterId, { name: nodeName, machineId }) ??
         run.outputs.findMember(clusterId, other.memberId);
-    if (stored !== undefined) return { inputs: inputsFromOutputs(stored), state: stored };
+    if (stored !== undefined) return { inputs: run.storedInputs(stored), state: stored };
     const own = expandControllers(newInputs);
     const declared = findDependentInputs(run, own, owner);
     const { component, host: declaredHost = host } = run.program.nodes().find((node) => node.owner === owner) ?? {};

@@ -72,7 +72,7 @@ export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<boole
     // A departing worker lists only the old controllers, and nothing links those to the ones that this run has created.
     for (const { outs } of run.outputs.controllers.listInCluster(olds.clusterId))
         run.controllers.remember({ ...expandControllers(outs) });
-    const update = rollingUpdateOf({ run, id: "", olds, newInputs: inputsFromOutputs(olds) });
+    const update = rollingUpdateOf({ run, id: "", olds, newInputs: run.storedInputs(olds) });
     const result = await update.rollout.participate(update.participant, async () =>
         takeTurn(update, "redirect", await updateOnHost(update, { work: "redirect", hasTurn: false })),
     );

@@ -4,6 +4,9 @@ import { describeScenes, type SceneCase } from "../../world/engine/describe-scen
 import { harden, withTunnel } from "../../world/engine/hardened";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
+import { withSetup } from "../../world/soak/setup";
+import { SWEPT_EDITS } from "../../world/soak/sweep/edits";
+import { interruptAndRecover } from "../../world/soak/sweep/sweep";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" };
 const COMPONENTS: SceneStart = { ...PLAIN, plain: false, all: { defaults: "v1" } };
@@ -23,9 +26,23 @@ const EDITS: readonly (readonly [string, SceneStart, Partial<SceneProgram>, eras
         { cp: "c4 c5 c6", pools: { pool: "w3 w4" } },
         "c1 c2 c3 w1 w2",
     ],
+    [
+        "replaces all nodes under new names, without a balancer",
+        { ...PLAIN, balancer: "none" },
+        { cp: "c4 c5 c6", pools: { pool: "w3" } },
+        "c1 c2 c3 w1 w2",
+    ],
     ["drops hosts from the components", COMPONENTS, { cp: "- c2 c3", pools: { pool: "- w2" } }, "c1 w1"],
     ["replaces the only controller, without a balancer", { ...PLAIN, cp: "c1", balancer: "none" }, { cp: "c2" }, "c1"],
 ];
+
+const UNREACHED = /forbids port forwarding|not checked for changes/;
+
+const KILLS = [
+    ["controllers", 75],
+    ["controllers", 160],
+    ["move", 25],
+] as const;
 
 describeScenes("hosts that were hardened after their adoption", __filename, [
     ...EDITS.map(([title, start, edit, erased]): SceneCase => ({
@@ -37,10 +54,11 @@ describeScenes("hosts that were hardened after their adoption", __filename, [
             assert.deepEqual(scene.erased, []);
             const advised = { ...edit, all: withTunnel(scene) };
             assert.equal(await scene.preview(advised), "");
-            assert.doesNotMatch(scene.log.join("\n"), /forbids port forwarding/);
+            assert.doesNotMatch(scene.log.join("\n"), UNREACHED);
             await scene.up(advised);
-            assert.doesNotMatch(scene.log.join("\n"), /forbids port forwarding/);
+            assert.doesNotMatch(scene.log.join("\n"), UNREACHED);
             assert.equal(scene.erased.sort().join(" "), erased);
+            assert.doesNotMatch(JSON.stringify([...scene.stack.state.values()]), /mayBorrowTunnel/);
         },
     })),
     {
@@ -80,6 +98,31 @@ describeScenes("hosts that were hardened after their adoption", __filename, [
             assert.notDeepEqual(relaysOn(scene, "c2"), []);
         },
     },
+    {
+        title: "still lose a dead controller to its successor in the commit that sets the input",
+        start: PLAIN,
+        async play(scene) {
+            harden(scene);
+            scene.sim.getHost("c1").powerOff();
+            await scene.wait();
+            await scene.up({ cp: "c1=c4 c2 c3", all: { ...withTunnel(scene), onUnreachable: "remove-from-cluster" } });
+            assert.deepEqual(scene.sim.memberNames(), ["c2", "c3", "c4"]);
+        },
+    },
+    ...KILLS.map(([name, at]): SceneCase => ({
+        title: `recover from a kill at step ${at} of the edit "${name}" in the commit that sets the input`,
+        start: withSetup(SWEPT_EDITS[name].start, { form: "new-names" }),
+        async play(scene) {
+            const edit = SWEPT_EDITS[name];
+            const prepare = (): Partial<SceneProgram> => {
+                const changes = edit.prepare(scene);
+                harden(scene);
+                return { ...changes, all: withTunnel(scene) };
+            };
+            const { steps, violations } = await interruptAndRecover(scene, { ...edit, prepare }, { at, next: "retry" });
+            assert.deepEqual([steps.length, violations], [at, []]);
+        },
+    })),
 ]);
 
 function relaysOn({ sim }: Scene, name: string): string[] {
