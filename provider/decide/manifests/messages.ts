@@ -106,7 +106,7 @@ export function describeElectionRisks(stack: PlannedStack): string[] {
         Object.entries(findLostInElection(stack, checksumsOf(copy))).map(
             ([name, objects]) =>
                 `k0s may elect ${copy.address} during this restart, and would then delete ${describeObjects(objects)}\n` +
-                `Copy ${name} from this controller to ${copy.address}, or declare it in \`files\`.`,
+                `Before the restart, copy ${name} from this controller to ${copy.address}.`,
         ),
     );
     return [...losses, ...describeRetired(stack, "but this restart may elect a leader that has it")];

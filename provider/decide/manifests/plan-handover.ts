@@ -7,11 +7,13 @@ import {
     checksumsOf,
     copiesOf,
     except,
+    isAdministrators,
     leaderCopyOf,
     listDifferences,
     type ObjectEvidence,
     objectsIn,
     type StackFacts,
+    versionsOf,
     without,
 } from "./stack-facts";
 
@@ -31,6 +33,14 @@ export function planInheritance(stack: PlannedStack, causesElection: boolean): C
     if (facts.own === undefined) return facts.others.length === 1 && plan.lacking.length === 0 ? plan.files : undefined;
     const files = { ...checksumsOf(facts.own), ...plan.files };
     return causesElection ? withLeadersVersions(stack, without(files, plan.retired)) : files;
+}
+
+/** The recorded manifests that the heir gets as an administrator has edited them. There they look like any other copy. */
+export function listInheritedEdits({ facts }: PlannedStack, files: Checksums): string[] {
+    const isNew = (name: string): boolean => facts.own?.files[name]?.sha256 !== files[name];
+    const isEdited = (name: string): boolean =>
+        versionsOf(facts, name).some((version) => version.sha256 === files[name] && isAdministrators(version));
+    return Object.keys(files).filter((name) => name in facts.origins && isNew(name) && isEdited(name));
 }
 
 /** Each version that is taken may displace an object that the leader has in another file, so this repeats. */

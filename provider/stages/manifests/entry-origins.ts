@@ -21,7 +21,14 @@ export async function readOrigins(operation: Operation, hosts: readonly MemberHo
 /** Must precede any write, after which a file of an administrator looks like one of pulumi-mke. */
 export async function recordOrigins(operation: HostOperation, stacks: readonly PlannedStack[]): Promise<void> {
     const planned = stacks.flatMap(({ plan }) => Object.entries(plan.origins));
-    const origins = { ...listBootstrapOrigins(operation), ...Object.fromEntries(planned) };
+    await addOrigins(operation, { ...listBootstrapOrigins(operation), ...Object.fromEntries(planned) });
+}
+
+export function recordAsAdopted(operation: Operation, names: readonly string[]): Promise<void> {
+    return addOrigins(operation, Object.fromEntries(names.map((name) => [name, "adopted"])));
+}
+
+async function addOrigins(operation: Operation, origins: Origins): Promise<void> {
     if (Object.keys(origins).length > 0) await updateAnnotation(operation, (recorded) => ({ ...recorded, ...origins }));
 }
 

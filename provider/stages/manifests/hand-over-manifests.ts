@@ -4,11 +4,12 @@ import type { Deadline } from "../../basics/deadline";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
 import { describeElectionRisks, describeRelease, describeRetired } from "../../decide/manifests/messages";
-import { isReplicated, planInheritance } from "../../decide/manifests/plan-handover";
+import { isReplicated, listInheritedEdits, planInheritance } from "../../decide/manifests/plan-handover";
 import { LEADER_LEASE } from "../../decide/settings/cluster-checks";
 import { manifestsAmong, stackOf } from "../../model/machine/manifest-files";
 import type { HostOperation, MemberHost } from "../operation";
 import { onlyIf, stage } from "../stage";
+import { recordAsAdopted } from "./entry-origins";
 import { installManifests } from "./install-manifests";
 import { listPreviouslyDeclared, listProbedManifests } from "./read-manifests";
 import { openOthers, type Survey, surveyStacks } from "./survey-stacks";
@@ -94,14 +95,14 @@ function listLastEntries(operation: HostOperation, heirs: readonly MemberHost[])
 }
 
 async function bequeath(
-    { log, heldLock }: HostOperation,
+    operation: HostOperation,
     { own: manifests, stacks, contents }: Survey,
     isLeader: boolean,
     deadline: Deadline,
 ): Promise<void> {
     const inherited = stacks.flatMap((stack) => {
         const files = planInheritance(stack, isLeader);
-        return files === undefined ? [] : { name: stack.facts.name, files };
+        return files === undefined ? [] : { name: stack.facts.name, files, edits: listInheritedEdits(stack, files) };
     });
     const change = {
         manifests,
@@ -109,7 +110,9 @@ async function bequeath(
         files: Object.fromEntries(inherited.flatMap(({ files }) => Object.entries(files))),
         preservesAll: true,
     };
-    await heldLock.assertHeld();
+    const edits = inherited.flatMap((stack) => stack.edits);
+    await operation.heldLock.assertHeld();
+    await recordAsAdopted(operation, edits);
     if ((await installManifests(change, contents, deadline)) > 0)
-        log.line(`updated the manifests in ${change.stacks.join(", ")} on ${manifests.host.target.address}`);
+        operation.log.line(`updated the manifests in ${change.stacks.join(", ")} on ${manifests.host.target.address}`);
 }

@@ -253,6 +253,15 @@ describeScenes("the objects of manifests", __filename, [
             assert.deepEqual([stacks.pruned, preservedOn(scene, "c2"), preservedOn(scene, "c3")], [[], [SHOP], [SHOP]]);
         },
     ),
+    withStacks("an administrator's edit is released although the leader that had it is gone", async (scene, stacks) => {
+        await scene.up({ plane: declaring("platform/shop") });
+        writeManifest(scene.sim, "c1", "platform/shop", namespaces("shop", "tools"));
+        await scene.wait(5);
+        await scene.up({ cp: "c2 c3", plane: declaring("platform/shop") });
+        await scene.up({ cp: "c2 c3" });
+        assert.deepEqual(stacks.pruned, []);
+        assert.match(scene.warnings, RELEASED);
+    }),
     withStacks("a healthy leader stays until its manifests are handed over", async (scene, stacks) => {
         await forgetTools(scene);
         const { failingScripts } = scene.sim.getHost("c3");
@@ -269,6 +278,8 @@ describeScenes("the objects of manifests", __filename, [
         const restart = { per: { c1: { restartTriggers: ["again"] } } };
         await scene.preview(restart);
         assert.match(scene.warnings, /k0s may elect \S+ during this restart, and would then delete Namespace tools/);
+        // `files` would not overwrite the other versions, and the restart would not wait for them.
+        assert.match(scene.warnings, /^Before the restart, copy platform\/shop.yaml from this controller to \S+\.$/m);
         writeManifest(scene.sim, "c2", "platform/shop", namespaces("shop", "tools"));
         await scene.up(restart);
         assert.equal(scene.warnings.match(/k0s may elect/g)?.length, 1);
