@@ -3,7 +3,7 @@ import { documentPath } from "../../basics/docs-path";
 import type { ErrorDetails } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
-import { formatObject, holdsData, type ObjectId, type StackObject } from "../../model/machine/manifest-files";
+import { formatObject, holdsData, type ObjectId } from "../../model/machine/manifest-files";
 import { type Fate, objectsOfManifest } from "./entries";
 import { findLostInElection, type PlannedStack } from "./plan-handover";
 import { listDeleted, mustRefuse } from "./plan-stack";
@@ -16,15 +16,14 @@ const REASONS_TO_STAY: Readonly<Record<Exclude<Fate, "declared" | "undecided" | 
     unrecorded: "an earlier release has written it, and its objects hold data",
 };
 
-export function findRefusal({ facts, plan }: PlannedStack): Omit<ErrorDetails, "stage"> | undefined {
+export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails, "stage"> | undefined {
     const topic = "configuration-files";
-    if (plan.moved.length > 0)
-        return {
-            what: `k0s would delete ${describeObjects(plan.moved)} in a move out of a manifest of the stack ${facts.name}`,
-            advice: describeSafeMove(plan.moved),
-            topic,
-        };
-    if (!mustRefuse(facts, plan)) return undefined;
+    const moved = stacks.flatMap(({ plan }) => plan.moved);
+    if (moved.length > 0)
+        return { what: `k0s would delete ${describeObjects(moved)} in a move`, advice: describeSafeMove(moved), topic };
+    const refused = stacks.find(({ facts, plan }) => mustRefuse(facts, plan));
+    if (refused === undefined) return undefined;
+    const { facts, plan } = refused;
     return {
         what: `k0s would delete ${describeObjects(plan.lacking)}, which this controller's manifests in the stack ${facts.name} would lack`,
         advice:
@@ -34,13 +33,13 @@ export function findRefusal({ facts, plan }: PlannedStack): Omit<ErrorDetails, "
     };
 }
 
-function describeSafeMove(objects: readonly StackObject[]): string {
+function describeSafeMove(objects: readonly ObjectId[]): string {
     const commands = objects.map(({ group, kind, namespace, name }) => {
         const type = [kind.toLowerCase(), ...(group === "" ? [] : [group])].join(".");
         const words = ["kubectl", "label", ...(namespace === "" ? [] : ["-n", namespace]), type, name];
         return `  ${words.map(shellQuoteIfNeeded).join(" ")} ${STACK_LABEL}-`;
     });
-    const reason = "k0s deletes an object with its old file, unless its label is removed.";
+    const reason = "k0s deletes an object when its old stack no longer has it, unless its label is removed.";
     return [
         `${reason} Leave each object where it was, or run these commands and then \`pulumi up\`:`,
         ...commands,

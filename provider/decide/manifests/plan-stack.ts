@@ -2,7 +2,7 @@
  * Decides which files of a stack each controller gets. Any controller may become k0s's leader, so none may be left with
  * a stack directory that lacks a live object, unless the program has given that object up (safety.md 17).
  */
-import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
+import type { ObjectId } from "../../model/machine/manifest-files";
 import { type Fate, fateOf, listDropped, listEntries, originOf } from "./entries";
 import {
     among,
@@ -38,8 +38,8 @@ export interface StackPlan {
     readonly retired: readonly string[];
     /** The live objects that the best combination of files lacks. The target then gets no file of another controller. */
     readonly lacking: readonly ObjectId[];
-    /** The live objects that leave the stack, but that the program still declares. Each has its new stack. */
-    readonly moved: readonly StackObject[];
+    /** The live objects that leave the stack, but that the program still declares. */
+    readonly moved: readonly ObjectId[];
 }
 
 /** The evidence for a stack that `isSettled`. */
@@ -142,7 +142,7 @@ function findMoved(
     evidence: ObjectEvidence,
     files: Checksums,
     superseded: readonly string[],
-): StackObject[] {
+): ObjectId[] {
     // A dropped file that stays for now counts too, because its later deletion would have the same effect.
     const dropped = listDropped(facts).filter((name) => !facts.declaredElsewhere.includes(name));
     const droppedSums = dropped.flatMap((name) => versionsOf(facts, name).map(({ sha256 }) => sha256));
@@ -150,8 +150,7 @@ function findMoved(
         among(evidence.live, objectsKeptBy(facts, evidence, [...superseded, ...droppedSums])),
         objectsIn(evidence, Object.values(without(files, dropped))),
     );
-    const declared = [...evidence.declared.here, ...evidence.declared.elsewhere];
-    return leaving.flatMap((object) => among(declared, [object]).slice(0, 1));
+    return among(leaving, [...evidence.declared.here, ...evidence.declared.elsewhere]);
 }
 
 /** A running controller whose copy was already incomplete may still change its other stacks and files. */

@@ -54,7 +54,7 @@ export interface ObjectEvidence {
     /** The objects in each file, by checksum. Undefined for an invalid file, with which k0s deletes nothing. */
     readonly bySha256: ReadonlyMap<string, readonly ObjectId[] | undefined>;
     /** The objects in the target's `files` input, and in that of the other controllers, whatever their stack. */
-    readonly declared: Readonly<Record<"here" | "elsewhere", readonly StackObject[]>>;
+    readonly declared: Readonly<Record<"here" | "elsewhere", readonly ObjectId[]>>;
 }
 
 export function copiesOf({ own, others }: Pick<StackFacts, "own" | "others">): StackCopy[] {

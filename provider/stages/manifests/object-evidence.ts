@@ -8,7 +8,7 @@ import {
     type ObjectEvidence,
     type StackFacts,
 } from "../../decide/manifests/stack-facts";
-import { type ObjectId, type StackObject, stackOf } from "../../model/machine/manifest-files";
+import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
 import type { ManifestContents } from "./manifest-contents";
 
 /** `inputs` has the manifests in the `files` input of the target, and of the other controllers. */
@@ -38,10 +38,9 @@ export function createEvidenceReader(
     };
 }
 
-async function listObjects(contents: ManifestContents, inputs: readonly Checksums[]): Promise<StackObject[]> {
-    const objects: StackObject[] = [];
-    for (const [name, sha256] of inputs.flatMap((checksums) => Object.entries(checksums)))
-        for (const object of (await contents.objectsIn(sha256)) ?? [])
-            objects.push({ ...object, stack: stackOf(name) });
+async function listObjects(contents: ManifestContents, inputs: readonly Checksums[]): Promise<ObjectId[]> {
+    const objects: ObjectId[] = [];
+    for (const sha256 of new Set(inputs.flatMap((checksums) => Object.values(checksums))))
+        objects.push(...((await contents.objectsIn(sha256)) ?? []));
     return objects;
 }

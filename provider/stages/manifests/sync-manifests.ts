@@ -130,7 +130,7 @@ async function planOrRefuse(
     const knowsAllEntries = scope.isJoin || !(isIncomplete || (hasUnseenJoiner && operation.isDryRun !== true));
     const request = { target, others, isIncomplete, otherInputs, knowsAllEntries, ...scope };
     const survey = await surveyStacks(operation, request, deadline);
-    const [refusal] = survey?.stacks.flatMap((stack) => findRefusal(stack) ?? []) ?? [];
+    const refusal = survey && findRefusal(survey.stacks);
     if (refusal !== undefined) throw hostRefusal(operation, { stage: CHECK_STAGE, ...refusal });
     return survey;
 }

@@ -206,6 +206,14 @@ describeScenes("the objects of manifests", __filename, [
             assert.doesNotMatch(scene.warnings, /DELETES|released/);
         },
     ),
+    withStacks("one refusal has the commands for the objects of all stacks", async (scene, stacks) => {
+        await scene.up({ plane: declaring("platform/shop", "ops/tools") });
+        await scene.wait(5);
+        const moved = { plane: declaring("apps/shop", "apps/tools") };
+        followLabelAdvice(scene.sim, await scene.tryUp(moved));
+        await scene.up(moved);
+        assert.deepEqual(stacks.pruned, []);
+    }),
     withStacks("an edit that moves one object to another stack is refused", async (scene, stacks) => {
         await scene.up({ plane: withFile("platform/shop", namespaces("shop", "tools")) });
         await scene.wait(5);
