@@ -18,6 +18,7 @@ import { benchRealHosts } from "./real-hosts";
 import { benchAdoption, benchRefresh, benchRefreshAgainst } from "./refresh-and-adopt";
 import { benchReplacement } from "./replacement";
 import { benchRollouts } from "./rollout";
+import { benchSingleReplica } from "./single-replica";
 
 interface Options {
     /** The cluster sizes from `--workers`. Each part has its own default. */
@@ -51,6 +52,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     default: ({ runs, upgrades }) => benchLifecycle("default", runs, upgrades),
     preloaded: ({ runs, upgrades }) => benchLifecycle("preloaded", runs, upgrades),
     replace: ({ runs }) => benchReplacement(runs),
+    replica: ({ runs }) => benchSingleReplica(runs),
     overlap: ({ runs }) => benchOverlap(runs),
     real: ({ runs }) => benchRealHosts(runs),
 };
