@@ -1,4 +1,4 @@
-import { describeKilled } from "./killing";
+import { adding, describeKilled, removing } from "./killing";
 import { ON_LOST_MACHINES, ON_MACHINES_THAT_LIVE } from "./operations";
 import { everywhere, spread } from "./spread";
 
@@ -12,4 +12,13 @@ describeKilled(
     "an operation that is killed at any of its changes and run again @long",
     ON_MACHINES_THAT_LIVE,
     everywhere,
+);
+
+describeKilled(
+    "an operation with the local ssh and the command tunnel that is killed and run again",
+    [adding("c2", []), removing("c3", ["c2", "c3"]), removing("w1", ["w1"])].map((operation) => ({
+        ...operation,
+        isHardened: true,
+    })),
+    (moments) => [1, 2].flatMap((third) => moments[Math.floor((moments.length * third) / 3)] ?? []),
 );
