@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { it } from "mocha";
-import { assertCluster, eventually, waitForOutput } from "./checks";
+import { assertCluster, eventually, waitForOutput, waitForStableNodes } from "./checks";
 import { V1 } from "./default-cluster";
 import { cordonedNodes, kubectl, listEtcdMembers, listNames } from "./inspect";
 import { describeOnOwnLab, type DesiredNodes } from "./lab";
@@ -55,6 +55,10 @@ describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
         await kubectl(c1, "delete statefulset/db pvc/data-db-0");
         await lab().up(nodes([c1, c2], [w1, w2]));
         await eventually(120, async () => assert.deepEqual(await nodesOfReady("shop"), ["w1", "w1"]));
+        // A kubelet that has been frozen first reports its container runtime as down.
+        await waitForStableNodes(c1);
+        await sleep(20_000);
+        await waitForStableNodes(c1);
         const restart = async (): Promise<void> => {
             await eventually(40, () =>
                 Promise.resolve(assert.match(lab().output, /k0s does not respond, but Node w1/)),
