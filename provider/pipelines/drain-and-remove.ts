@@ -56,6 +56,9 @@ export interface RemovalSequence {
  */
 type RemovalProgress = "checking" | "draining" | "stopping" | "leaving" | "left";
 
+/** After a wait of this length, a successor may have failed since its check. */
+const LONG_WAIT_MS = 10_000;
+
 export const drainAndRemove = action(removeNode, listTitles);
 
 async function removeNode(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
@@ -71,9 +74,11 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         await runRemovalPhaseChecks(operation, removal, "cluster");
         if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
+        const turnBeganAt = performance.now();
         if (drainSlot) await awaitServiceBalancers(operation);
         await runRemovalPhaseChecks(operation, removal, "drain");
         if (drainSlot) await pullImagesAhead(operation);
+        if (performance.now() - turnBeganAt > LONG_WAIT_MS) await runRemovalPhaseChecks(operation, removal, "waited");
         await runSteps(operation, sequence.begin);
 
         phase = "draining";

@@ -61,9 +61,10 @@ export interface Removal
  * - `host`: first, while the removal can still be planned again if the host has become unreachable.
  * - `cluster`: before the node waits for the drains of other nodes.
  * - `drain`: right before the node's own drain, because the drains of other nodes move pods onto it.
+ * - `waited`: before the drain too, if the node has spent long in its turn, for example on pulling images.
  * - `erase`: after the drain and `hooks.beforeStop`, right before the first irreversible step.
  */
-type RemovalPhase = "host" | "cluster" | "drain" | "erase";
+type RemovalPhase = "host" | "cluster" | "drain" | "waited" | "erase";
 
 export const LOSSES_CHECK_NAME = "what would be lost";
 
@@ -153,7 +154,7 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
                 handover.kind === "shrink" && warnOfLostLabels,
             ],
     },
-    { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
+    { name: "its successors", requiredAccess: "write", phases: ["cluster", "waited", "erase"], steps: successorCheck },
     {
         name: "its successors' containerd drop-ins",
         requiredAccess: "cluster",

@@ -214,7 +214,10 @@ describeScenes("pulling images before a drain", __filename, [
             scene.apps.add(DB);
             const w3 = scene.sim.getHost("w3");
             scene.once(isPullPodCreation, () => (w3.cniError = "no address left"));
-            scene.once(isCordon, () => (w3.cniError = undefined));
+            scene.once(
+                ({ detail }) => /^DELETE .*pulumi-mke-pull/.test(detail),
+                () => (w3.cniError = undefined),
+            );
             await scene.up(REPLACED);
             assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 pod after 6\d\.\d s/);
         },
@@ -229,6 +232,18 @@ describeScenes("pulling images before a drain", __filename, [
             scene.once(isCordon, () => (w3.pullSeconds = 1));
             await scene.up(REPLACED);
             assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 pod after 10\d\.\d s/);
+        },
+    },
+    {
+        title: "evicts nothing if the successor fails during the pull",
+        start,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const w3 = scene.sim.getHost("w3");
+            w3.pullSeconds = 200;
+            scene.once(isPullPodCreation, () => scene.sim.world.clock.after(10, () => w3.powerOff()));
+            assert.match(await scene.tryUp(REPLACED), /the new node w3 cannot do its work yet/);
+            assert.deepEqual([db.minServing, scene.sim.events.filter(isCordon)], [1, []]);
         },
     },
     {
