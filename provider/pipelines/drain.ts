@@ -19,6 +19,7 @@ import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads, waitForStartingPods, forgetSucceeded } from "../stages/workloads/record-workloads";
+import { evictStrandedPods } from "../stages/workloads/stranded-pods";
 import { copyVolumesAhead, relocateReplicas, ANY_MOVE, switchToCopies } from "./relocate-replicas";
 import { returnToServiceOnError } from "./return-to-service";
 import { optionsOf } from "../model/options/defaults";
@@ -59,6 +60,7 @@ export function evictionSteps(
         () => awaitSynced(operation, record.value, { isBeforeDrain: true }),
         () => taintsOthers() && taintDepartingNodes(operation),
         cordonNode,
+        () => isHandover && record.value && evictStrandedPods(operation, record.value, conditions),
         record.captureFrom(evict),
         step(waitForVolumeDetach, conditions),
         // Before `drain.evictTaint`, which may remove the provisioner's pod.

@@ -4,7 +4,7 @@
  */
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
 import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
-import { findStartFailure, selectCandidates, servingPods } from "../decide/workloads/put-back";
+import { selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
 import { isStillAwaited } from "../decide/workloads/rules";
 import { withSteeringTaint } from "../effects/steering-taint";
@@ -18,6 +18,7 @@ import { readDrainRecords } from "../stages/workloads/drain-records";
 import { FitReader } from "../stages/workloads/fit-reader";
 import { runSuccessorsOf } from "../stages/workloads/leaving-nodes";
 import { WorkloadReader } from "../stages/workloads/reader";
+import { readStartFailures } from "../stages/workloads/start-failures";
 
 const PUT_BACK_STAGE = "putting pods back";
 /** A StatefulSet creates the new pod only after the old one's grace period, which is 30 s by default. */
@@ -31,27 +32,36 @@ interface StuckWorkload {
     readonly problem: string;
     /** Why the old Node cannot take the pods. */
     readonly misfit: string | undefined;
+    /** If false, the pods are on an older Node, which is never tainted, so they might only return to it. */
+    readonly isOnSuccessor: boolean;
 }
 
 /**
  * Call it after the uncordon that follows `error`. Returns a sentence for each workload that was stuck, and throws only
  * if the lock is lost.
  */
-export async function putBackStuckPods(operation: Operation, error: MkeError): Promise<Effect[]> {
+export async function putBackStuckPods(operation: Operation, error: MkeError): Promise<(Effect | string)[]> {
     const { handover, nodeName } = operation;
     if (!(error instanceof TimeoutError) || handover?.kind !== "replacement" || !handover.isServing) return [];
     try {
         const { stuck, successors } = await findStuckWorkloads(operation);
-        const movable = stuck.filter(({ misfit }) => misfit === undefined);
+        const movable = stuck.filter(({ misfit, isOnSuccessor }) => misfit === undefined && isOnSuccessor);
         const results = movable.length === 0 ? [] : await putBack(operation, movable, successors);
-        const left = stuck.flatMap(({ problem, misfit }) =>
-            misfit === undefined ? [] : `${problem}, and stays down, because Node ${nodeName} ${misfit}.`,
-        );
-        return [...results, ...left].map((effect) => ({ effect }));
+        const left = stuck.filter((one) => !movable.includes(one)).flatMap((one) => describeLeft(one, nodeName));
+        return [...results.map((effect) => ({ effect })), ...left];
     } catch (failure) {
         if (!(failure instanceof MkeError) || failure instanceof LockError) throw failure;
         return [{ effect: `Evicted pods may still be down, until the next run puts them back: ${reasonOf(failure)}.` }];
     }
+}
+
+function describeLeft({ workload, pods, problem, misfit }: StuckWorkload, nodeName: string): (Effect | string)[] {
+    if (misfit !== undefined) return [{ effect: `${problem}, and stays down, because Node ${nodeName} ${misfit}.` }];
+    const command = `kubectl delete pod -n ${workload.namespace} ${pods.map(({ name }) => name).join(" ")}`;
+    return [
+        { effect: `${problem}, and stays down, because only pods on new Nodes are put back.` },
+        `To move it, cordon the Nodes that cannot run it, run \`${command}\`, and uncordon them.`,
+    ];
 }
 
 const findStuckWorkloads = stage(
@@ -67,13 +77,14 @@ const findStuckWorkloads = stage(
         const stuck: StuckWorkload[] = [];
         if (record === undefined || oldNode === undefined) return stageValue({ stuck, successors });
         const successorNames = successors.map(({ name }) => name);
+        const otherNames = nodes.map(({ name }) => name).filter((name) => name !== nodeName);
         const fits = new FitReader(kube, nodes);
         const awaited = record.workloads.filter((workload) => isStillAwaited(inputs.drain, workload));
         for (const workload of await new WorkloadReader(kube.workloads).observe(awaited)) {
-            const failures = await readFailures(
-                operation,
-                selectCandidates(workload, record, successorNames, kube.now()),
-            );
+            const all = await readStartFailures(kube, selectCandidates(workload, record, otherNames, kube.now()));
+            const onSuccessors = all.filter(({ pod }) => successorNames.includes(pod.nodeName ?? ""));
+            const isOnSuccessor = onSuccessors.length > 0;
+            const failures = isOnSuccessor ? onSuccessors : all;
             const [first] = failures;
             if (first === undefined) continue;
             const cause = redactToSingleLine(first.cause, inputs);
@@ -82,26 +93,13 @@ const findStuckWorkloads = stage(
                 pods: failures.map(({ pod }) => pod),
                 problem: `${workloadName(workload)} did not start on ${first.pod.nodeName ?? ""} (${cause})`,
                 misfit: await fits.findMisfit(first.pod, oldNode),
+                isOnSuccessor,
             });
         }
         return stageValue({ stuck, successors });
     },
     { retriesApi: true },
 );
-
-async function readFailures(
-    { cluster: { kube } }: Operation,
-    pods: readonly WorkloadPod[],
-): Promise<{ pod: WorkloadPod; cause: string }[]> {
-    const failures: { pod: WorkloadPod; cause: string }[] = [];
-    for (const pod of pods) {
-        const waiting = await kube.podStarts.waitingContainersOf(pod);
-        const events = pod.hasStarted ? [] : await kube.podStarts.eventsOf(pod);
-        const cause = waiting && findStartFailure(pod, { waiting, events }, kube.now());
-        if (cause !== undefined) failures.push({ pod, cause });
-    }
-    return failures;
-}
 
 const putBack = loggedStage(
     PUT_BACK_STAGE,

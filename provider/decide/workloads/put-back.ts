@@ -1,4 +1,4 @@
-/** Which evicted pods return to the old Node after a failed replacement. */
+/** Which pods get another Node after a failed replacement: the old one, or that of a corrected program. */
 import type { PodEvent, WaitingContainer } from "../../model/drains/pod-start";
 import { type DrainRecord, type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
 import { discountCrashLoops, keepsExiting } from "./pod-outlook";
@@ -21,21 +21,34 @@ export function servingPods(workload: ObservedWorkload, now: number): WorkloadPo
     return readyPods(discountCrashLoops(applyMinReadyTime(workload, now), now));
 }
 
-/** The pods on a successor of a workload that is down. None if its data no longer is, or may not be, on the old Node. */
+/** The pods on these Nodes of a workload that is down. */
 export function selectCandidates(
     workload: ObservedWorkload,
     record: DrainRecord,
-    successorNames: readonly string[],
+    nodeNames: readonly string[],
     now: number,
 ): WorkloadPod[] {
-    if (workload.ready === 0 || readyPods(discountCrashLoops(workload, now)).length > 0) return [];
+    const isDown = readyPods(discountCrashLoops(workload, now)).length === 0;
+    return isDown ? selectStranded(workload, record, nodeNames, now) : [];
+}
+
+/** The unready pods on these Nodes of a workload below its baseline. None if its data may have left the old Node. */
+export function selectStranded(
+    workload: ObservedWorkload,
+    record: DrainRecord,
+    nodeNames: readonly string[],
+    now: number,
+): WorkloadPod[] {
+    const discounted = discountCrashLoops(workload, now);
+    if (readyPods(discounted).length >= workload.ready) return [];
     const relocated = [...(record.movedClaims ?? []), ...(record.claimsToRecreate ?? [])];
     if (relocated.some((claim) => claim.workload && workloadName(claim.workload) === workloadName(workload))) return [];
     const claims = [...record.lostClaims, ...relocated.map(({ namespace, name }) => `${namespace}/${name}`)];
-    return workload.pods.filter(
+    return discounted.pods.filter(
         (pod) =>
             pod.state !== "ended" &&
-            successorNames.includes(pod.nodeName ?? "") &&
+            pod.state !== "ready" &&
+            nodeNames.includes(pod.nodeName ?? "") &&
             !claimsOf(pod).some((claim) => claims.includes(claim)),
     );
 }

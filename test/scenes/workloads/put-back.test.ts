@@ -3,6 +3,7 @@ import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Matcher } from "../../world/engine/events";
 import { leftovers, taintKeysOf } from "../../world/engine/leftovers";
 import { isCordon, isEviction, type Scene, type SceneStart } from "../../world/engine/scene";
+import { editNode } from "../../world/engine/undeclared";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import type { AppOptions } from "../../world/sim/apps/manifests";
 
@@ -71,6 +72,49 @@ describeScenes("putting pods back after a failed replacement", __filename, [
             assert.match(await scene.tryUp(REPLACED), /serves again on w1/);
             await scene.up({ pools: { pool: "w4" } });
             assert.deepEqual([db.nodes, scene.usable, leftovers(scene.sim, ["w4"])], [["w4"], ["w4"], []]);
+        },
+    },
+    ...Object.entries(FAULTS).map(([what, [damage]]) => ({
+        title: `finishes in one run on corrected machines, although a second replica ${what}`,
+        start: { ...QUICK, pools: { pool: "w1 w2" } },
+        async play(scene: Scene) {
+            const db = scene.apps.add({ ...DB, on: ["w1", "w2"], budget: { maxUnavailable: 1 } });
+            for (const name of ["w3", "w4"]) damage(scene.sim.getHost(name));
+            assert.match(await scene.tryUp({ pools: { pool: "w3 w4" } }), /db has 1 of 2 Ready/);
+            await scene.up({ pools: { pool: "w5 w6" } });
+            assert.deepEqual([scene.usable, db.serving, db.minServing], [["w5", "w6"], 2, 1]);
+        },
+    })),
+    {
+        title: "finishes in one run on a corrected machine after Ctrl-C has left the pod stuck",
+        start,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            scene.sim.getHost("w3").mountError = NO_NFS;
+            scene.once(isEviction, () => scene.sim.world.clock.after(60, scene.cancel));
+            assert.match(await scene.tryUp(REPLACED), /cancelled/);
+            await scene.up({ pools: { pool: "w4" } });
+            assert.deepEqual([db.nodes, db.serving, scene.usable], [["w4"], 1, ["w4"]]);
+        },
+    },
+    {
+        title: "says how to move a pod that is stuck on an older Node",
+        start: { ...QUICK, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            scene.sim.getHost("w2").missingImages.add("db");
+            const edit = { pools: { pool: "w3 w2" } };
+            assert.match(
+                await scene.tryUp(edit),
+                /did not start on w2 \(ImagePullBackOff.* stays down.* `kubectl delete pod -n default db-0`/,
+            );
+            assert.deepEqual(scene.sim.events.filter(isTainting), []);
+            editNode(scene, "w2", (node) => (node.spec = { ...node.spec, unschedulable: true }));
+            db.podNamed("db-0")?.terminate();
+            await scene.wait(30);
+            assert.equal(db.serving, 1);
+            await scene.up(edit);
+            editNode(scene, "w2", (node) => (node.spec = { ...node.spec, unschedulable: false }));
         },
     },
     ...Object.entries<(scene: Scene) => AppOptions>({
