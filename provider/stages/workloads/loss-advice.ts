@@ -12,7 +12,8 @@ import { editAdvice, overrideCommand, type PolicyContext, timeoutAdvice } from "
 const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
     "cannot-return": "Fix the pod that is not Ready first.",
-    "no-room": "Add a node for these pods, lower their replicas or requests, or revert the change.",
+    "no-room":
+        "Add a node for these pods, lower their replicas or requests, correct their selector or tolerations, or revert the change.",
     "pinned-pod": "Remove the Node's name from the workload's `nodeName`, `nodeSelector` or node affinity first.",
     "rejected-pods": "Fix what rejects the new pods, and run `pulumi up` again once the workload has them.",
     "daemon-set": "Fix the DaemonSet on the remaining nodes, or revert the change.",
