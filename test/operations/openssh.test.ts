@@ -61,7 +61,7 @@ describe("a node with connection.openSsh", () => {
             let outs = adopted;
             for (const changes of [{ connection, cluster }, {}]) {
                 const diff = await worker.diff(id, outs, await world.checkedInputs("w1", changes));
-                assert.deepEqual([diff.changes, diff.replaces ?? []], [true, []]);
+                assert.deepEqual([diff.changes, diff.replaces], [true, []]);
                 outs = await world.update("w1", id, outs, changes);
                 assert.equal(JSON.stringify(outs["connection"]).includes('"client":true'), "connection" in changes);
                 assert.match(String(outs["hostKey"]), /^SHA256:/);

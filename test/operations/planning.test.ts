@@ -162,16 +162,28 @@ describe("a transient state that outlasted the wait before the lock", () => {
 });
 
 describe("the log line for a transient state", () => {
-    it("names the scenario, the verdict or the drift", async () => {
+    it("names the silent k0s, the verdict or the drift", async () => {
         const starting = { ...controllerHost("c3"), status: { state: "unresponsive", reason: "no socket" } as const };
         const learning = cluster({
             members: [member("c1"), member("c2"), member("c3", { learner: true })],
             etcdMembers: [],
         });
         for (const [decide, seen, said] of [
-            [decideRemoveFromCluster, situation({ host: starting }), /scenario 6, /],
-            [decideRemoveFromCluster, situation({ cluster: learning }), /VerdictHazardCRMissing|c3 .*learner/],
-            [decideRepair, situation({ host: starting }), /k0s does not respond, although k0scontroller is started/],
+            [
+                decideRemoveFromCluster,
+                situation({ host: starting }),
+                /70 s: k0s does not respond, but Node c3 is Ready/,
+            ],
+            [
+                decideRemoveFromCluster,
+                situation({ cluster: learning }),
+                /30 s: .*(VerdictHazardCRMissing|c3 .*learner)/,
+            ],
+            [
+                decideRepair,
+                situation({ host: starting }),
+                /30 s: .*k0s does not respond, although k0scontroller is started/,
+            ],
         ] as const) {
             const lines: string[] = [];
             const patience = {
@@ -186,7 +198,7 @@ describe("the log line for a transient state", () => {
                 async () => facts(session(), seen),
                 () => plans.pop() ?? { shouldRecheck: false },
             );
-            assert.match(lines.join("\n"), /^possibly transient, retrying for up to 30 s: /);
+            assert.match(lines.join("\n"), /^possibly transient, retrying for up to \d+ s: /);
             assert.match(lines.join("\n"), said);
             assert.equal(lines.length, 1);
         }

@@ -103,7 +103,10 @@ export class SshServer {
             exit(channel, 0);
             return;
         }
-        if (host.world.requests.failureOf({ type: "ssh", host: host.name, what: task.kind })) return this.disconnect();
+        if (host.world.requests.failureOf({ type: "ssh", host: host.name, what: task.kind })) {
+            this.disconnect();
+            return;
+        }
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
         // `take` is an upload into a file that an earlier script has created. The remaining kind is a download.
         if (task.kind === "take") {

@@ -190,7 +190,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
     },
     "stranded-worker": {
         start: { ...CONTROLLERS, balancer: "none" },
-        prepare: ({ sim }) => void sim.addJoinedNode("w2", "worker"),
+        prepare: ({ sim }) => sim.addJoinedNode("w2", "worker"),
         edit: DROP_C1,
         refusal: /workers would lose API access/,
     },

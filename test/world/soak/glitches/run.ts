@@ -52,13 +52,16 @@ function glitchesOf(name: string, { requests }: Trial): Glitch[] {
 async function sweep(name: string): Promise<void> {
     const situation = situationOf(name);
     const baseline = await play(situation);
-    if (values.list)
-        return print(baseline.requests.map((request, at) => `${at} ${describeRequest(request)}`).join("\n"));
+    if (values.list) {
+        print(baseline.requests.map((request, at) => `${at} ${describeRequest(request)}`).join("\n"));
+        return;
+    }
     const isErased = situation.refusal !== undefined && baseline.removed.length > 0;
     if (!baseline.isAsExpected || isErased || baseline.violations.length > 0) {
         totals.failed += 1;
         const details = [`removed [${baseline.removed.join(" ")}]`, baseline.errors, ...baseline.violations];
-        return print(`FAIL ${name}, without a glitch: ${summarize(details.join("\n"))}`);
+        print(`FAIL ${name}, without a glitch: ${summarize(details.join("\n"))}`);
+        return;
     }
     const glitches = glitchesOf(name, baseline);
     for (const glitch of glitches) {
@@ -89,7 +92,8 @@ async function search({ title, patches, situation: name, glitch: kind, at, viola
             violation.test(text),
         );
         if (found === undefined || violationsOf(await play(situation, glitch), glitch, baseline).length > 0) continue;
-        return print(`found  ${title} (${name} --glitch ${formatGlitch(glitch)}): ${summarize(found)}`);
+        print(`found  ${title} (${name} --glitch ${formatGlitch(glitch)}): ${summarize(found)}`);
+        return;
     }
     totals.failed += 1;
     print(`MISSED ${title}`);
