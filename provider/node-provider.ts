@@ -47,7 +47,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         create: (inputs) => create(kind, run, inputs),
         read: (id, outs) => read(run, id, outs),
         update: (id, olds, news) => update(kind, run, id, olds, news),
-        delete: (_id, outs) => withoutDuplicateError(resourceNameOf(outs), () => remove(kind, run, outs)),
+        delete: (_id, outs) => withoutDuplicateError(resourceNameOf(outs), () => deleteResource(kind, run, outs)),
     };
 }
 
@@ -160,11 +160,11 @@ async function update(
     return result;
 }
 
-async function remove(kind: NodeKind, run: Run, outs: RawObject): Promise<void> {
+async function deleteResource(kind: NodeKind, run: Run, outs: RawObject): Promise<void> {
     const action = (): Promise<void> => {
         const node = migrate(run, outs);
         run.program.isComplete ||= run.program.findDeleteBeforeReplace(node) === undefined;
-        return load.delete().remove(run, node);
+        return load.delete().runDelete(run, node);
     };
     await runChange(run, { kind, properties: outs, action, verbFor: () => "deleted" });
     await finishIfLastCall(run);

@@ -59,9 +59,9 @@ type RemovalProgress = "checking" | "draining" | "stopping" | "leaving" | "left"
 /** After a wait of this length, a successor may have failed since its check. */
 const LONG_WAIT_MS = 10_000;
 
-export const drainAndRemove = action(removeNode, listTitles);
+export const drainAndRemove = action(runDrainAndRemoval, listTitles);
 
-async function removeNode(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
+async function runDrainAndRemoval(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
     const { cluster, handover, inputs } = operation;
     const { watch, hostToStop } = sequence;
     // False for a broken node and in `pulumi destroy`. Such a removal does not wait for workloads.
@@ -126,7 +126,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
     }
 }
 
-/** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
+/** The stages of `runDrainAndRemoval` that run whatever pods the Node has, for the dry run. */
 function listTitles(operation: Operation, removal: Removal, sequence: RemovalSequence): string[] {
     const drains = sequence.shouldDrain && operation.inputs.drain.enabled;
     return titlesOf(operation, [

@@ -20,11 +20,11 @@ export interface Traces extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
     readonly isUpgrading?: boolean;
 }
 
-type StoredNode = ObservedOutputs &
+type TracedNode = ObservedOutputs &
     Pick<NodeInputs, "role" | "owner" | "host" | "installFlags" | "defaults"> &
     Partial<Pick<NodeInputs, "labels" | "taints">>;
 
-export function listEffectsOn(node: StoredNode, { effects }: Traces): OpenEffect[] {
+export function listEffectsOn(node: TracedNode, { effects }: Traces): OpenEffect[] {
     const isInStack = ({ owner = node.owner }: OpenEffect): boolean => areInSameStack(owner, node.owner);
     return effects.filter((effect) => isEffectOn(node, effect) && isInStack(effect));
 }
@@ -33,7 +33,7 @@ export function listEffectsOn(node: StoredNode, { effects }: Traces): OpenEffect
  * Whether an earlier run has left the node unfinished. After "ask-host", `confirmsInterruption` decides. `traces` is
  * undefined if the cluster is unreachable, perhaps because that run stopped a controller that the API needs.
  */
-export function judgeTraces(node: StoredNode, traces: Traces | undefined): "unfinished" | "ask-host" | "clean" {
+export function judgeTraces(node: TracedNode, traces: Traces | undefined): "unfinished" | "ask-host" | "clean" {
     const isWorker = node.role === "worker";
     if (traces === undefined) return isWorker ? "clean" : "ask-host";
     const isOwnLock = ({ owner, nodeName, record }: LockTrace): boolean => {
@@ -51,7 +51,7 @@ export function judgeTraces(node: StoredNode, traces: Traces | undefined): "unfi
 }
 
 /** True if the stored machine is in the middle of a change, or if a removal has erased it, marker included. */
-export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: Traces | undefined): boolean {
+export function confirmsInterruption(host: HostFacts, node: TracedNode, traces: Traces | undefined): boolean {
     if (isOtherMachine(host, node)) return false;
     const marker = ownershipMarkerOf(host);
     if (marker?.operation !== undefined || marker?.baseline !== undefined || marker?.hasRestorePoint) return true;
@@ -63,19 +63,19 @@ export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: 
 }
 
 /** True if a run added a label or taint, and was killed before Pulumi stored it. Manual edits leave no such record. */
-function hasUnstoredMetadata({ nodeName, token, labels = {}, taints = [] }: StoredNode, { nodes }: Traces): boolean {
+function hasUnstoredMetadata({ nodeName, token, labels = {}, taints = [] }: TracedNode, { nodes }: Traces): boolean {
     const { annotations = {} } = findNodeByName(nodes, nodeName) ?? {};
     const stored = [...Object.keys(labels), ...taints.map(parseTaint).map(taintId)];
     const recorded = [LABELS_ANNOTATION, TAINTS_ANNOTATION].flatMap((key) => annotations[key]?.match(/[^,]+/g) ?? []);
     return annotations[TOKEN_ANNOTATION] === token && recorded.some((id) => !stored.includes(id));
 }
 
-function hasLeft({ role, nodeName, memberId }: StoredNode, { nodes, etcdMembers }: Traces): boolean {
+function hasLeft({ role, nodeName, memberId }: TracedNode, { nodes, etcdMembers }: Traces): boolean {
     return role === "worker"
         ? findNodeByName(nodes, nodeName) === undefined
         : etcdMembers.every((object) => object.memberId !== tryParseMemberId(memberId));
 }
 
-function mustLoadSettings(node: StoredNode, { nodes }: Traces, flags: readonly string[]): boolean {
+function mustLoadSettings(node: TracedNode, { nodes }: Traces, flags: readonly string[]): boolean {
     return listSettingsToLoad(findNodeByName(nodes, node.nodeName), node, flags).length > 0;
 }

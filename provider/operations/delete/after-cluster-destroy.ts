@@ -20,7 +20,7 @@ import { resetAfterClusterDestroy } from "../../pipelines/destroy-cluster";
 import { describeSkippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
-import type { ManagedNode, StoredNode } from "../reconcile/session";
+import type { ManagedNode, NodeWithState } from "../reconcile/session";
 import { shortTimeoutSeconds, logOf, hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
@@ -29,7 +29,7 @@ const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
  * Completes the delete and returns true if the cluster is known to be destroyed. Either this run destroyed the cluster,
  * or the marker shows that an earlier run was interrupted while doing so. Otherwise returns false and changes nothing.
  */
-export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolean> {
+export async function deleteIfClusterDestroyed(node: NodeWithState): Promise<boolean> {
     const { inputs, run, state } = node;
     const wasDestroyedInRun = state.clusterId !== undefined && run.clusterOf(state.clusterId).isDestroyed;
     // Only a controller that was allowed to destroy the cluster can have such a marker.
@@ -51,7 +51,7 @@ function mayDestroyCluster({ role, onLastController }: NodeInputs): boolean {
  * For a delete that found no cluster on any controller: true if this controller's host is already reset. That happens
  * if a run is killed after it deletes the last controller's marker file, but before Pulumi saves the state.
  */
-export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolean> {
+export async function wasResetByClusterDestroy(node: NodeWithState): Promise<boolean> {
     const { inputs, state } = node;
     if (!mayDestroyCluster(inputs)) return false;
     const hostFacts = await probeIfReachable(openTarget(node), node);
@@ -64,7 +64,7 @@ export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolea
  * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the node has both
  * `onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`. `error` says why k0s cannot start.
  */
-export async function resetSoleController(node: StoredNode, error: MkeError): Promise<void> {
+export async function resetSoleController(node: NodeWithState, error: MkeError): Promise<void> {
     const target = openTarget(node);
     const hostFacts = await probeIfReachable(target, node);
     if (hostFacts === undefined) throw error;
@@ -76,7 +76,7 @@ export async function resetSoleController(node: StoredNode, error: MkeError): Pr
 }
 
 /** Resets the host if it provably still belongs to this Pulumi resource. Otherwise logs why the host is left alone. */
-async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hostFacts: HostFacts): Promise<void> {
+async function resetIfOwned({ inputs, state }: NodeWithState, target: HostView, hostFacts: HostFacts): Promise<void> {
     const plan = planAfterClusterDestroy(hostFacts, inputs, state);
     if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
     if (plan.kind === "leave-alone") {

@@ -48,7 +48,7 @@ import {
     newNode,
     type ManagedNode,
     type Session,
-    type StoredNode,
+    type NodeWithState,
     withSession,
 } from "../reconcile/session";
 import { avoidNewerHelper } from "../reconcile/unsuitable-helper";
@@ -71,7 +71,7 @@ export async function mayBeInService(node: ManagedNode): Promise<boolean> {
  * True if draining the node would evict a pod that must become Ready again elsewhere, such as a Deployment's pod. Also
  * true if the pods cannot be listed.
  */
-export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
+export async function mayHaveWorkloads(node: NodeWithState): Promise<boolean> {
     const { inputs, state } = node;
     if (!inputs.drain.enabled) return false;
     const hasWorkloads = async ({ cluster: { kube } }: Session): Promise<boolean> =>
@@ -83,7 +83,7 @@ export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
  * True if an interrupted run has drained the node for its replacement. A drain leaves a record in the cluster, and the
  * record has a `successor` only if the node is deleted before its replacement joins.
  */
-export async function wasDrained(node: StoredNode): Promise<boolean> {
+export async function wasDrained(node: NodeWithState): Promise<boolean> {
     const { nodeName } = node.state;
     const isDrained = async ({ cluster: { kube } }: Session): Promise<boolean> =>
         (await readDrainRecords(kube)).some(

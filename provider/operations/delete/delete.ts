@@ -42,7 +42,7 @@ import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
-import { newNode, type ManagedNode, type StoredNode } from "../reconcile/session";
+import { newNode, type ManagedNode, type NodeWithState } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import {
@@ -66,19 +66,19 @@ const STORED_TIMEOUT_ADVICE =
 
 type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
-type NodeToDelete = StoredNode & { inputs: NodeInputs; readonly isEarly: boolean };
+type NodeToDelete = NodeWithState & { inputs: NodeInputs; readonly isEarly: boolean };
 
 /**
  * Removes a node from its cluster and resets its host. The delete fails before any change if the cluster would not
  * survive the removal. A failed delete can always be run again. `isEarly`: Pulumi has not reached its deletes, so it
  * may still be updating the workers.
  */
-export async function remove(run: Run, state: NodeOutputs, { isEarly = false } = {}): Promise<void> {
+export async function runDelete(run: Run, state: NodeOutputs, { isEarly = false } = {}): Promise<void> {
     run.program.recordDelete(state);
     await requireEngine("delete");
     const node: NodeToDelete = { ...newNode(run, run.removalInputs(state), state), isEarly };
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
-    await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
+    await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => reconcileDelete(node))).catch(
         (error: unknown) => {
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
         },
@@ -109,7 +109,7 @@ function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover):
     );
 }
 
-async function deleteNode(node: NodeToDelete): Promise<void> {
+async function reconcileDelete(node: NodeToDelete): Promise<void> {
     node.inputs = await withWorkingCredentials(node);
     if (await deleteIfClusterDestroyed(node)) return;
     try {

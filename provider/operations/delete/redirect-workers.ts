@@ -15,12 +15,12 @@ import { guessConnection } from "../../run/sibling-connection";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
-import type { StoredNode } from "../reconcile/session";
+import type { NodeWithState } from "../reconcile/session";
 import { readStoredOutputs, readStoredResources } from "../reconcile/stored-outputs";
 import { redirectWorker } from "../update/rolling-update";
 
 /** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
-export function redirectAndRetry(controller: StoredNode, refusal: Refusal): RetryRequest | undefined {
+export function redirectAndRetry(controller: NodeWithState, refusal: Refusal): RetryRequest | undefined {
     const { run, state, inputs } = controller;
     const { strandedWorkers } = refusal;
     // No controller stays in a `destroy`. A delete-first replacement runs beside the workers' own updates.
@@ -33,7 +33,7 @@ export function redirectAndRetry(controller: StoredNode, refusal: Refusal): Retr
     };
 }
 
-async function redirectWorkers(controller: StoredNode, workers: readonly NodeObject[]): Promise<undefined> {
+async function redirectWorkers(controller: NodeWithState, workers: readonly NodeObject[]): Promise<undefined> {
     const { run, state, inputs } = controller;
     await settleAll(
         ...workers.map(async (node) => {
@@ -52,7 +52,7 @@ function refuseUnannouncedRedirect({ name }: NodeObject): Refusal {
 }
 
 /** False if the worker has not joined, or if `--target`, `--exclude` or a failure keeps the run away from it. */
-async function isInRun({ run }: StoredNode, worker: NodeOutputs): Promise<boolean> {
+async function isInRun({ run }: NodeWithState, worker: NodeOutputs): Promise<boolean> {
     if (worker.status === "joining") return false;
     const resource = run.program.resourceOf(worker);
     if (resource !== undefined) return resource.progress === "joined";
@@ -67,7 +67,7 @@ async function isInRun({ run }: StoredNode, worker: NodeOutputs): Promise<boolea
  * encrypted there. Those of the program's other nodes are sent only to a host that presents the stored host key.
  */
 async function readUnseen(
-    { run, inputs, state }: StoredNode,
+    { run, inputs, state }: NodeWithState,
     { annotations }: NodeObject,
 ): Promise<NodeOutputs | undefined> {
     const resources = await readStoredOutputs(run, inputs.owner, state.clusterId);

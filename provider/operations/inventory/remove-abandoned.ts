@@ -94,7 +94,7 @@ function removalTask(
                 : decide(facts),
         onPlanned: (facts) => (node.recheck = () => checkRun(node, joins, facts)),
         apply: async ({ plan, ...round }) => {
-            if (plan.kind === "remove") return remove({ ...round, plan }, node, join);
+            if (plan.kind === "remove") return removeJoinedNode({ ...round, plan }, node, join);
             // The release of the lock deletes the record of a successful operation.
             if (join.record !== undefined) await round.held.record(join.record);
         },
@@ -119,7 +119,11 @@ function checkRun({ run, inputs, state }: DeadNode, joins: UnstoredJoins, facts:
     return checkRunGuards(context, { ...facts, isLastController: false });
 }
 
-async function remove(round: ReconcileRound<RemovePlan>, { state }: DeadNode, join: UnstoredJoin): Promise<void> {
+async function removeJoinedNode(
+    round: ReconcileRound<RemovePlan>,
+    { state }: DeadNode,
+    join: UnstoredJoin,
+): Promise<void> {
     const { session, facts, plan } = round;
     const isOwnHost = hasMarkerOf(join, facts);
     if (!isOwnHost) await verifyDead(session, state, facts.cluster);

@@ -87,7 +87,7 @@ export interface ManagedNode extends RetriedNode {
 }
 
 /** A node that is already in the Pulumi state. */
-export type StoredNode = ManagedNode & { readonly state: NodeOutputs };
+export type NodeWithState = ManagedNode & { readonly state: NodeOutputs };
 
 /**
  * A dead node that another node's operation must remove first. For example, etcd does not let c4 join while c1 is down,

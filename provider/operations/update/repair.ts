@@ -40,7 +40,7 @@ import { removeAbandonedFirst } from "../inventory/abandoned-joins";
 import { operationOf, withPoolSlot } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
-import type { StoredNode } from "../reconcile/session";
+import type { NodeWithState } from "../reconcile/session";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { applyTurn, blockedTurnOf, type BlockedTurn, type QueuedTurn, rolloutQueueOf } from "./rollout-turn";
@@ -94,7 +94,7 @@ export interface UpdateAttempt {
  * the caller reports the error that interrupted the change.
  */
 export function repairTask(
-    node: StoredNode,
+    node: NodeWithState,
     attempt: JoinOptions & UpdateAttempt,
     onFailedTurn: (error: unknown) => void,
 ): Task<RepairPlan, RepairResult> {
@@ -155,7 +155,7 @@ export function repairTask(
 }
 
 function planAttempt(
-    { run, state, progress }: StoredNode,
+    { run, state, progress }: NodeWithState,
     facts: Facts,
     { work, hasTurn }: UpdateAttempt,
 ): RepairPlan | Refusal {

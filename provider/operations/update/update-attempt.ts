@@ -23,7 +23,7 @@ import { Prefetch } from "../create/prefetch";
 import { deferUnappliedInputs } from "../create/unapplied-inputs";
 import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../observed-outputs";
 import { reconcile } from "../reconcile/loop";
-import { newNode, type StoredNode } from "../reconcile/session";
+import { newNode, type NodeWithState } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
@@ -123,13 +123,13 @@ function driftAfterFailure(
     return attempt.hasTurn || mayBeStoredAsReady ? "update-failed" : undefined;
 }
 
-async function resumeJoin(node: StoredNode, options: AttemptOptions): Promise<AttemptOutcome> {
+async function resumeJoin(node: NodeWithState, options: AttemptOptions): Promise<AttemptOutcome> {
     const task = { ...joinTask(node.run, options), abandon: options.abandon };
     const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
     return result && { kind: "applied", outputs: result.outputs, unapplied: result.unapplied };
 }
 
-async function updateJoinedNode(node: StoredNode, options: AttemptOptions): Promise<AttemptOutcome> {
+async function updateJoinedNode(node: NodeWithState, options: AttemptOptions): Promise<AttemptOutcome> {
     const { run } = node;
     // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
     // blocked, report the error that interrupted the change.

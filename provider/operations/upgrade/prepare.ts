@@ -21,7 +21,7 @@ import { runRounds } from "../reconcile/loop";
 import { openOtherControllers } from "../reconcile/operation";
 import { planUntilStable } from "../reconcile/plan-until-stable";
 import type { RoundOutcome } from "../reconcile/retry-policy";
-import type { Session, StoredNode } from "../reconcile/session";
+import type { Session, NodeWithState } from "../reconcile/session";
 import { catchStillUnreachable } from "../update/update-attempt";
 import { inputChangesOf } from "../update/repair";
 import { type QueuedTurn, rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
@@ -39,7 +39,7 @@ interface NothingToPrepare {
  * controller to be upgraded also prepares its "dependents": the nodes that Pulumi updates only after that controller.
  */
 export function prepareForRollout(
-    node: StoredNode,
+    node: NodeWithState,
     { followsRepair = false } = {},
 ): Promise<QueuedTurn | NothingToPrepare> {
     // The fallback if the only controller cannot start, or if a node that was unreachable is still unreachable. The

@@ -6,7 +6,7 @@ import { upgradeTarget } from "../../model/versions/upgrade";
 import type { Replacement } from "../../run/replacements";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
-import { remove } from "../delete/delete";
+import { runDelete } from "../delete/delete";
 import { logOf } from "../reconcile/target";
 
 /**
@@ -58,7 +58,7 @@ async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[
         const log = logOf(inputsFromOutputs(old));
         log.line(`removing ${old.host} now, because the workers must not be newer than its API server`, "quiet");
         try {
-            await remove(run, old, { isEarly: true });
+            await runDelete(run, old, { isEarly: true });
         } catch (error) {
             if (!(error instanceof RefusedError)) throw error;
             log.warn(`${old.host} cannot be removed before the workers: ${error.details.what}`);
