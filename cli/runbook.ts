@@ -1,5 +1,5 @@
 /**
- * Prepares sections of docs/runbook.md for printing by the CLI. The runbook's repair commands use example values, such
+ * Prepares sections of the runbook for printing by the CLI. The runbook's repair commands use example values, such
  * as the broken controller c3 at 10.0.0.3. This file replaces the examples with values from the user's cluster.
  *
  * Commands that the runbook marks `# helper` must run on the "helper", a healthy controller other than the broken node.
@@ -13,11 +13,17 @@ import { firstLine } from "../provider/basics/text";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { RunbookTargets, TargetNode } from "../provider/inspect/runbook-targets";
 
-const RUNBOOK_PATH = join(__dirname, "..", "..", "docs", "runbook.md");
+/** The runbook's two pages, docs/runbook.md and docs/errors.md, as one text. Links between them become plain anchors. */
+export function readRunbook(): string {
+    return ["runbook.md", "errors.md"]
+        .map((page) => readFileSync(join(__dirname, "..", "..", "docs", page), "utf8"))
+        .join("\n")
+        .replace(/\]\((runbook|errors)\.md#/g, "](#");
+}
 
 /** The section of the runbook, from its title to the next one. */
 export function readSection(topic: string): string {
-    const sections = readFileSync(RUNBOOK_PATH, "utf8").split(/^(?=## )/m);
+    const sections = readRunbook().split(/^(?=## )/m);
     const section = sections.find((candidate) => candidate.startsWith(`## ${topic}\n`));
     if (section === undefined) throw new InputError({ stage: "explain", what: `the runbook has no topic ${topic}` });
     return section;

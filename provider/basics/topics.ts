@@ -1,4 +1,7 @@
-/** The anchors of the sections of `docs/runbook.md` that errors link to. A test verifies that each exists. */
+/**
+ * The anchors in `docs/runbook.md` that errors link to. For a rarer topic, the anchor has only a link to its section in
+ * `docs/errors.md`. A test verifies that each exists.
+ */
 export const TOPICS = [
     "member-without-cr",
     "cr-status-never-written",

@@ -3,10 +3,11 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
+import { readRunbook } from "../../cli/runbook";
 import { TOPICS } from "../../provider/basics/topics";
 import { root } from "../world/support/root";
 
-const text = readFileSync(join(root, "docs", "runbook.md"), "utf8");
+const text = readRunbook();
 const headings = [...text.matchAll(/^## (?<topic>.+)$/gm)].map((match) => match.groups?.["topic"] ?? "");
 
 function section(topic: string): string {
@@ -49,8 +50,19 @@ describe("the runbook", () => {
         assert.deepEqual([...new Set(links)].sort(), [...TOPICS].sort());
     });
 
+    it("has the anchor that each error prints, with the section or a link to it", () => {
+        const page = readFileSync(join(root, "docs", "runbook.md"), "utf8");
+        const leadsToSection = (topic: string): boolean =>
+            page.includes(`\n## ${topic}\n`) ||
+            page.includes(`\n### ${topic}\n\n[Open the section](errors.md#${topic})`);
+        assert.deepEqual(
+            TOPICS.filter((topic) => !leadsToSection(topic)),
+            [],
+        );
+    });
+
     it("has no section that no error leads to", () => {
-        const general = ["Index by symptom", "Index by error text", "Before anything else"];
+        const general = ["Index by symptom", "Index by error text", "Before anything else", "In the error reference"];
         assert.deepEqual(headings.filter((heading) => !general.includes(heading)).sort(), [...TOPICS].sort());
     });
 });

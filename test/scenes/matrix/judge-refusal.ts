@@ -1,12 +1,10 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readRunbook } from "../../../cli/runbook";
 import { messageOf, RefusedError } from "../../../provider/basics/errors";
-import { root } from "../../world/support/root";
 import type { DocumentCell } from "./document";
 import { describeEvent, differences, picture, writesSince } from "./evidence";
 import type { MatrixWorld } from "./world";
 
-const runbook = readFileSync(join(root, "docs", "runbook.md"), "utf8");
+const runbook = readRunbook();
 
 /** What of a "report, fail" is not as it must be: nothing changed anywhere, and an error that says all it should. */
 export async function judgeRefusal(

@@ -83,6 +83,7 @@ describe("the package, as it is installed, loaded and run", function () {
             "dist/provider/adapters/kube/client-node.LICENSE.txt",
             "dist/provider/adapters/kube/client-node.mjs",
             "dist/hosts.schema.json",
+            "docs/errors.md",
             "docs/runbook.md",
             "examples/README.md",
             ".github/SECURITY.md",

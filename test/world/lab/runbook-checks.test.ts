@@ -1,5 +1,5 @@
 /**
- * Runs the diagnostic commands ("check") of every section of docs/runbook.md, in the state that the section describes.
+ * Runs the diagnostic commands ("check") of every section of the runbook, in the state that the section describes.
  * The states follow each other on one cluster. A failed check does not stop the test, so that one run reports all
  * failures. As in the runbook, `host` is the affected node, `helper` is a different, healthy controller, and
  * `workstation` is the machine that runs Pulumi.

@@ -1,5 +1,5 @@
 /**
- * Extracts the commands from docs/runbook.md and runs them on lab machines. A section of the runbook has a check, which
+ * Extracts the commands from the runbook and runs them on lab machines. A section of the runbook has a check, which
  * diagnoses the problem, and then a repair. A comment above the commands specifies where they run: on the "host" (the
  * affected node), the "helper" (a different, healthy controller) or the "workstation" (which runs Pulumi).
  */
