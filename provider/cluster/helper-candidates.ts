@@ -240,7 +240,7 @@ export async function connectAndCheckPins(
                 clients,
             );
             request.unresponsiveHosts?.markResponsive(host);
-            // A restore lists the lost hosts in the marker, pulumi-mke's state file on each host.
+            // A restore lists the lost hosts in each host's marker.
             request.unresponsiveHosts?.declareLost(parseLostHosts(controller.facts.marker));
             return controller;
         },

@@ -20,7 +20,7 @@ export const NO_LOCK: HeldLock = {
 
 /**
  * A lock that does nothing, for changing a host when there is no cluster connection and therefore no Lease. The host is
- * protected by its marker (the ownership file) instead: every script that changes the host verifies it first.
+ * protected by its marker instead: every script that changes the host verifies it first.
  */
 export const MARKER_ONLY_LOCK: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation"> = {
     assertHeld: () => Promise.resolve(),

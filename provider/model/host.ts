@@ -89,7 +89,6 @@ export interface HostFacts {
     readonly tokenFile: "absent" | "blank" | "token";
     /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */
     readonly apiServer: string | undefined;
-    /** The content of pulumi-mke's state file on the host. */
     readonly marker: HostMarker | undefined;
     /** SHA-256 of the environment file that pulumi-mke gave the k0s service. Absent if none is in effect. */
     readonly environment?: string;
@@ -178,8 +177,9 @@ export interface DataFacts {
 }
 
 /**
- * The marker file, `/etc/pulumi-mke/node.json` (mode 0600), which records the resource that owns the host and any
- * unfinished operation. It survives `k0s reset`.
+ * The "marker" is pulumi-mke's state file on a host, `/etc/pulumi-mke/node.json` (mode 0600). It records the Pulumi
+ * resource that owns the node, the node's cluster and machine, what pulumi-mke has created and applied on the host, and
+ * any unfinished operation. It survives `k0s reset`.
  */
 export interface HostMarker {
     readonly version: 1;

@@ -155,8 +155,8 @@ async function rollBackRemoval(
     if (phase === "leaving" || phase === "left") return error;
     // True if the node was healthy when this operation began.
     const isServing = operation.handover?.isServing === true;
-    // The "marker", pulumi-mke's state file on the host, shows whether an earlier run began this removal. That run may
-    // have drained the node. So the node is returned to service even if the current run has changed nothing.
+    // The marker shows whether an earlier run began this removal. That run may have drained the node. So the node is
+    // returned to service even if the current run has changed nothing.
     const wasInterrupted =
         isServing && host !== undefined && ownershipMarkerOf(host.hostFacts)?.operation?.kind === "remove";
     if (phase === "checking" && !wasInterrupted) return error;

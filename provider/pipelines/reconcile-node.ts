@@ -6,9 +6,6 @@
  * - "wait-ready": time for the Node to become Ready by itself.
  * - "start": a start of the stopped k0s service.
  * - "restart": a restart of k0s, so that the kubelet registers the missing Node.
- *
- * The "marker" is pulumi-mke's state file on the host. It records the Pulumi resource that owns the node, and any
- * unfinished operation.
  */
 import { planStartRepair } from "../decide/repair/repair-next-start";
 import { ownershipMarkerOf } from "../decide/identity/identity";

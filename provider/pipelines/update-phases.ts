@@ -155,7 +155,7 @@ const prepareTurn = pipeline((operation: HostOperation, update: UpdateContext) =
 const beginTurn = pipeline(
     ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly TurnKind[]) => {
         const { upgrade, maintenance } = context;
-        // The marker is pulumi-mke's state file on the host. `current` is a maintenance that an earlier run began.
+        // `current` is a maintenance that an earlier run began.
         const { current: currentMaintenance } = ownershipMarkerOf(hostFacts)?.maintenance ?? {};
         // That maintenance gets a `bootId` once its commands succeed.
         const mayCommandsBeRunning = currentMaintenance !== undefined && currentMaintenance.bootId === undefined;

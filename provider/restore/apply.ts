@@ -95,7 +95,7 @@ function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: Host
         openHost,
         nodeName: plan.nodeName,
         peerAddress: plan.peerAddress,
-        // Written to the marker (pulumi-mke's ownership file on the host), so that a rerun recognises its own work.
+        // Written to the marker, so that a rerun recognises its own work.
         token: restoreToken(archive.facts),
         // Earlier phases may have changed the host. `checkHosts` overrides this, because it runs before them.
         wasAlreadyChanged: true,

@@ -27,8 +27,7 @@ import type { WriteWatch } from "../model/settings/write-watch";
 /**
  * The context that all steps ("stages") of a node's create, update or delete share.
  *
- * A "run" is one Pulumi command, and may include operations on many nodes. The "marker" is `/etc/pulumi-mke/node.json`
- * on the host. It records which resource owns the node, and any unfinished operation.
+ * A "run" is one Pulumi command, and may include operations on many nodes.
  */
 export interface Operation {
     /** A unique ID, recorded in the lock, the host's marker file and the annotations (safety.md 11). */

@@ -1,7 +1,7 @@
 /**
  * A killed Pulumi run does not save its state. So that the next run can finish or roll back an interrupted operation,
  * each operation writes an `OperationRecord` before its first change (safety.md 11). The record goes to the Lease of
- * the cluster lock, and to the "marker", the file `/etc/pulumi-mke/node.json` on the host.
+ * the cluster lock, and to the host's marker.
  *
  * The marker also lists what pulumi-mke has created on the host, and identifies the owning resource by its name
  * (`owner`) and by a random ID from its create (`token`).

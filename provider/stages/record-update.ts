@@ -16,7 +16,7 @@ import { stage } from "./stage";
 
 /**
  * Sets the annotations for `work`. Also saves the "baseline", the node's health before the change, so that a later run
- * can compare against it. The baseline is stored in the host's marker file, `/etc/pulumi-mke/node.json`.
+ * can compare against it. The baseline is stored in the host's marker.
  */
 export const recordRolloutTurn = stage(
     "recording the change",

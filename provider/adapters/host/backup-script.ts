@@ -17,7 +17,6 @@ export function backupScriptVariables(request: BackupRequest, host: string): Scr
         FILES: joinLines(files, host),
         BUNDLES: bundles ?? "include",
         ...(request.newBundles && { NEW_BUNDLES: joinLines(request.newBundles, host) }),
-        // The marker is the file that records which Pulumi resource owns the node.
         MARKER: MARKER_PATH,
         ...(manifest && { MANIFEST: JSON.stringify(manifest) }),
     };

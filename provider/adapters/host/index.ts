@@ -83,8 +83,8 @@ export interface Host extends HostView {
     removeFiles(paths: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
-     * Replaces the marker, the file on the host that records which resource owns the node. Fails if another client has
-     * replaced the marker since this operation was planned (safety.md 6).
+     * Replaces the host's marker. Fails if another client has replaced the marker since this operation was planned
+     * (safety.md 6).
      */
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void>;
     removeMarker(deadline: Deadline): Promise<void>;

@@ -2,8 +2,7 @@
  * An address can move to another machine during an operation, for example through DHCP. Another stack can also claim
  * the same machine. So a script verifies two values before it changes a host (safety.md 4):
  * - The machine ID.
- * - The token in the host's marker. The marker is a file that records which Pulumi resource owns the node. Its token is
- *   a unique ID from the resource's `create`, not a k0s join token.
+ * - The token in the host's marker: a unique ID from the resource's `create`, not a k0s join token.
  */
 import { OtherMachineError } from "../../basics/errors";
 import { MARKER_PATH } from "./probe";

@@ -42,10 +42,7 @@ import { parseNextStart } from "./next-start";
 import { parseRedactedCommand, unescapeDoubleQuoted } from "./unit-command";
 import { compareMachineIds } from "../../model/membership/machine-id";
 
-/**
- * The marker: a file that records a node's owning resource, cluster, machine and unfinished operation. This path
- * survives `k0s reset`.
- */
+/** The file that holds the `HostMarker`. This path survives `k0s reset`. */
 export const MARKER_PATH = "/etc/pulumi-mke/node.json";
 
 /** k0sctl touches its lock every 10 s, and treats a lock older than this as abandoned (v0.32). */

@@ -59,8 +59,7 @@ export class UnboundSshHost extends SshHostView {
  * A host with write access. The methods run the shell scripts in scripts/, and are documented on the `Host` interface.
  *
  * An address can move to another machine during an operation. So before every change, a MachineGuard checks the host's
- * machine ID and its "marker". The marker is a file on the host that records which Pulumi resource owns the node. The
- * guard compares the marker's `token`, a random ID from that resource's creation.
+ * machine ID and its marker. The guard compares the marker's `token`, a random ID from the owning resource's creation.
  */
 class SshHost extends UnboundSshHost implements Host {
     readonly assets: SshHostAssets;

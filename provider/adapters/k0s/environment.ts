@@ -3,7 +3,7 @@ import type { InitSystem } from "./unit-file";
 
 /**
  * The service's environment file, readable only by root. systemd would show variables in the unit itself to every local
- * user. `probe.sh` expects this file next to `node.json`, the marker that records the node's owner.
+ * user. `probe.sh` expects this file next to the marker.
  */
 export const ENVIRONMENT_PATH = "/etc/pulumi-mke/k0s.env";
 

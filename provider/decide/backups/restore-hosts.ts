@@ -4,8 +4,7 @@
  * the remaining hosts in the user's hosts file.
  *
  * To "probe" a host is to read its state over SSH. Every host is a `SurveyedNode`. If its probe succeeded, it is also a
- * `ReachableNode`, and its `host` field holds the result. That result includes the "marker", pulumi-mke's state file on
- * the host.
+ * `ReachableNode`, and its `host` field holds the result. That result includes the marker.
  */
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";

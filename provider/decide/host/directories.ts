@@ -86,7 +86,7 @@ export function refuseForeignContent(host: HostFacts): Refusal | undefined {
 export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefined {
     const { foreignKubeletEntries } = host.data;
     // An interrupted operation also counts as confirmation, because it may have removed the k0s service. Such an
-    // operation is recorded in the marker, pulumi-mke's state file on the host.
+    // operation is recorded in the marker.
     const isConfirmed = runningDirectories(host) !== undefined || ownershipMarkerOf(host)?.operation !== undefined;
     if (isConfirmed || foreignKubeletEntries.length === 0) return undefined;
     const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";

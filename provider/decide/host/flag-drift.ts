@@ -2,8 +2,8 @@
  * Detects manual edits to the flags and environment of the k0s service.
  *
  * The service's arguments (`args`) cannot be compared directly with the `installFlags` input, because `k0s install`
- * rewrites some values. The rewritten flags are therefore saved in the "marker", pulumi-mke's state file on the host. A
- * refresh compares the service with the marker.
+ * rewrites some values. The rewritten flags are therefore saved in the marker. A refresh compares the service with the
+ * marker.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { HostMarker, NodeSettings } from "../../model/host";

@@ -4,7 +4,7 @@
  *
  * Ownership is recorded as two values. The "owner" names the resource by its stack, parent types and name. The "token"
  * is a random ID that each `create` generates, so it distinguishes a node from its replacement. Both values are stored
- * in the Node's annotations and in the "marker", the file `/etc/pulumi-mke/node.json` on the host.
+ * in the Node's annotations and in the host's marker.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { addressesOf, haveCommonAddress, isSameMachine } from "../../model/addresses";

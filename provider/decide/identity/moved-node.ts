@@ -1,7 +1,7 @@
 /**
  * Handles a running node that passes from one Pulumi resource to another in the same stack (safety.md 6).
  *
- * For example, the user moves host w1 from resource `a` to resource `b`. A marker file on w1 still records `a` as the
+ * For example, the user moves host w1 from resource `a` to resource `b`. The marker on w1 still records `a` as the
  * owner. The user can link the two resources with a Pulumi alias, or let `b` claim the node with `adopt: "takeOver"`.
  */
 import type { HostFacts } from "../../model/host";

@@ -3,8 +3,7 @@
  * second cluster when the real cluster is merely down. So every listed controller must be reachable and free of k0s.
  *
  * A stack may bootstrap only once. Its permission is a "ticket": a random ID, stored both in the Pulumi state and in
- * the first controller's "marker", the ownership file /etc/pulumi-mke/node.json. Once the cluster exists, the marker
- * names the cluster, and the ticket is spent.
+ * the first controller's marker. Once the cluster exists, the marker names the cluster, and the ticket is spent.
  */
 import { findTicketMarker } from "../../model/membership/bootstrap";
 import { lastFlagValue } from "../../model/machine/flags";

@@ -57,7 +57,6 @@ export function planUpgradePreparation(
     if (from === undefined || to === undefined || binary === undefined) return undefined;
     const change = isOlder(from, to) ? { from, to, binary } : undefined;
     if (change === undefined && Object.keys(imageBundlesOf(inputs)).length === 0) return undefined;
-    // The marker is pulumi-mke's state file on the host. It names the node's cluster and the resource that owns it.
     const marker = ownershipMarkerOf(host);
     if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
         return { skipped: "the host is not marked as this resource's node" };

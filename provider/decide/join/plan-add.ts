@@ -5,8 +5,8 @@
  * Terms:
  * - The "scenario" classifies the host and its Kubernetes objects. The "verdict" classifies its etcd membership.
  *   Together they select a cell of the decision table in docs/node-matrix.md. A cell gives the steps, or refuses.
- * - The "marker" is a file on the host that names the owning Pulumi resource (`owner`). It also holds the "token", a
- *   unique ID that the node got when it was created. Annotations on the Node repeat both values.
+ * - The "token" is a unique ID that the node got when it was created. The marker holds the token and the `owner`, and
+ *   annotations on the Node repeat both values.
  * - An operation writes a "record" before its first change, so that a later run can resume it. Records are stored in
  *   the marker and on the Lease that serves as the lock. A record's "baseline" lists the etcd members that existed
  *   before the operation.
@@ -117,7 +117,7 @@ function refuseConflicts(situation: ReachableSituation, { steps, undo }: AddOutl
     const { host, cluster, nodeName } = situation;
     const isJoin = steps.kind === "join";
     const nodeOwnership = ownershipOf(situation);
-    // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
+    // A blank host has nothing to adopt, but its marker may still show that another resource claims it.
     const needsOwnership = !isJoin || nodeOwnership.ownedBy === "other";
     if (needsOwnership && nodeOwnership.decision === "refuse") return refuseNotOwned(nodeOwnership);
     const nameRefusal = steps.kind === "restart" ? refuseNodeNameMismatch(situation) : undefined;

@@ -183,8 +183,8 @@ export function runbookTopicForCell({
 
 /**
  * Finds this resource's interrupted add, removal or rebuild (safety.md 11). Before its first change, an operation
- * writes a record to the host's marker file (`/etc/pulumi-mke/node.json`) and to the cluster lock's Lease. A record
- * that is still there shows that the operation did not finish.
+ * writes a record to the host's marker and to the cluster lock's Lease. A record that is still there shows that the
+ * operation did not finish.
  *
  * Reconfigurations and upgrades are skipped, because they do not change membership. Otherwise, an upgrade's record in
  * the marker file would hide a removal's record in the Lease.

@@ -27,8 +27,8 @@ export interface ReachableSituation extends ApiAccess {
     /** What the etcd on this node's host reports. Undefined if etcd is proven not to run there (safety.md 2). */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /**
-     * An interrupted operation, as recorded on the Kubernetes Lease that serves as the lock. `host.marker`, which is
-     * pulumi-mke's state file on the host, may hold such a record too (safety.md 11).
+     * An interrupted operation, as recorded on the Kubernetes Lease that serves as the lock. `host.marker` may hold
+     * such a record too (safety.md 11).
      */
     readonly record?: OperationRecord | undefined;
     readonly inputs: PlanInputs;

@@ -1,8 +1,8 @@
 /**
  * Plans the deletion of a cluster's last controller, which destroys the cluster, and the cleanup of hosts afterwards.
  *
- * A host is reset only if the deleted resource owns it. The evidence is a marker file on the host, which holds the
- * cluster ID and the owning resource's random `token`. These are compared with the Pulumi state (`StoredController`). A
+ * A host is reset only if the deleted resource owns it. The evidence is the host's marker, which holds the cluster ID
+ * and the owning resource's random `token`. These are compared with the Pulumi state (`StoredController`). A
  * `SkipDeletePlan` ("leave-alone") lets the delete succeed without touching the host.
  */
 import type { HostFacts } from "../../model/host";

@@ -17,9 +17,9 @@ const REWRITE_METADATA = "adopt";
 /**
  * Detects drift in a node's ownership records, labels, taints and open effects, and plans the repair.
  *
- * To keep two Pulumi resources from managing one node, ownership is recorded in a "marker" file on the host and in
- * annotations on the Node (safety.md 6). Both hold the `owner` (the resource's stack and name) and the `token` (a
- * random ID of the node, also kept in the Pulumi state).
+ * To keep two Pulumi resources from managing one node, ownership is recorded in the host's marker and in annotations on
+ * the Node (safety.md 6). Both hold the `owner` (the resource's stack and name) and the `token` (a random ID of the
+ * node, also kept in the Pulumi state).
  *
  * `scenario` classifies the host's k0s installation. A host that is not installed in this cluster is not checked.
  */

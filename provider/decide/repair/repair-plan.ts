@@ -66,9 +66,9 @@ export interface StaleApiServer extends HostPort {
 /**
  * The observed and the desired state of an existing node, from which a `Repair` is planned.
  *
- * pulumi-mke records a node's owner and the settings that it has applied, in a marker file on the host and in the
- * Node's annotations. A difference in `taints`, `installFlags`, `environment` or `files` counts as drift only if the
- * setting is recorded as applied.
+ * pulumi-mke records a node's owner and the settings that it has applied, in the host's marker and in the Node's
+ * annotations. A difference in `taints`, `installFlags`, `environment` or `files` counts as drift only if the setting
+ * is recorded as applied.
  */
 export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "isNew" | "externalAddress"> {
     /** The node's outputs in the Pulumi state. */

@@ -130,8 +130,8 @@ function selectRepairFromTable(
 function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
     if (!isInstalledInThisCluster(scenario)) return NO_REPAIR;
     const { host, role, installFlags, environment, files } = situation;
-    // The marker is the provider's file on the host. It records the settings that the provider has applied.
-    // `marker.operation` is set while an operation is unfinished.
+    // The marker records the settings that the provider has applied. `marker.operation` is set while an operation is
+    // unfinished.
     const marker = ownershipMarkerOf(host);
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =

@@ -41,7 +41,7 @@ export function planReplacedMachineRepair(
     planOrdinaryRepair: (situation: RepairSituation) => Repair,
 ): Repair {
     const { host, state, cluster, nodeName } = situation;
-    // A join writes the node's random ID (`token`) to a marker file on the host. If the new machine has that token, an
+    // A join writes the node's random ID (`token`) to the host's marker. If the new machine has that token, an
     // interrupted rebuild has already claimed the machine. Plan an ordinary repair without the old machine's stored
     // identity. If nothing else needs repair, the action is `adopt`, which only updates metadata.
     if (ownershipMarkerOf(host)?.token === state.token && state.token !== undefined) {

@@ -3,7 +3,7 @@
  * user requests a maintenance by changing `maintenance.id`, for example from "jan" to "feb".
  *
  * A completed maintenance must not run again, even if Pulumi was killed before it saved the state, or if the user
- * reverts the program. Progress is therefore recorded in a marker file on the host.
+ * reverts the program. Progress is therefore recorded in the host's marker.
  */
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";

@@ -2,7 +2,7 @@
  * A node's "turn" is its part of a rolling update: a restart, an upgrade or a host maintenance. This file detects turns
  * that failed or were interrupted, so that the next run can finish them.
  *
- * A turn in progress is recorded in the node's annotations, and in the "marker", pulumi-mke's state file on the host.
+ * A turn in progress is recorded in the node's annotations, and in the host's marker.
  */
 import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";

@@ -1,8 +1,8 @@
 /**
  * Works out which parts of a node's configuration an update must apply. Comparing the old and new inputs
  * (`InputChanges`) is not enough: an administrator may have edited the host, or an earlier update may have been
- * interrupted. The result (`Changes`) therefore also depends on the host and on its "marker", the state file in which
- * pulumi-mke records what it has written and any unfinished operation.
+ * interrupted. The result (`Changes`) therefore also depends on the host and on its marker, in which pulumi-mke records
+ * what it has written and any unfinished operation.
  *
  * "Settings" are the inputs that configure the k0s service (`K0S_SETTINGS`). The marker records a change of settings as
  * an operation of kind `RECONFIGURE`.

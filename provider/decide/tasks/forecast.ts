@@ -5,7 +5,7 @@
  * plan or a `Refusal`.
  *
  * The plans depend on which resource owns the node. A resource records its name (`owner`) and a random ID (`token`) in
- * a marker file on the host and in the Node's annotations. "Adopting" means writing these to an existing node.
+ * the host's marker and in the Node's annotations. "Adopting" means writing these to an existing node.
  */
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, HostMarker } from "../../model/host";

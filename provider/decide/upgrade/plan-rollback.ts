@@ -28,8 +28,8 @@ export function planRollback(
     host: HostFacts,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
 ): Rollback | Refusal | undefined {
-    // pulumi-mke's state file on the host (the marker) records an unfinished upgrade. The record's `origin` holds the
-    // k0s version and the checksums from before that upgrade.
+    // The marker records an unfinished upgrade. The record's `origin` holds the k0s version and the checksums from
+    // before that upgrade.
     const record = ownershipMarkerOf(host)?.operation;
     const origin = record?.kind === "upgrade" ? record.origin : undefined;
     const from = installedVersion(host);

@@ -63,7 +63,6 @@ export function installedVersion({ status, binary }: HostFacts): string | undefi
     return status.state === "responding" ? status.version : binary?.version;
 }
 
-/** The marker is pulumi-mke's file on the host. It records the node's owner and any unfinished operation. */
 function hasInterruptedUpgrade({ host }: UpgradeSituation): boolean {
     return ownershipMarkerOf(host)?.operation?.kind === "upgrade";
 }

@@ -3,8 +3,8 @@
  * replacing c1 with a blank machine could silently create a second, empty cluster.
  *
  * A node's `create` cannot distinguish the first run from a replacement. So a separate Pulumi resource, Bootstrap,
- * generates a random ID called the "ticket". The ticket is stored as that resource's ID, and in c1's marker file
- * (`/etc/pulumi-mke/node.json`). c1 bootstraps only if the two copies match (safety.md 27).
+ * generates a random ID called the "ticket". The ticket is stored as that resource's ID, and in c1's marker. c1
+ * bootstraps only if the two copies match (safety.md 27).
  */
 import type { HostFacts, HostMarker } from "../host";
 import { compareMachineIds } from "./machine-id";

@@ -4,8 +4,7 @@ import { asArray } from "../raw-object";
 /**
  * Suppose that controllers c1 and c2 are lost for good, and `pulumi-mke restore` restores the cluster on c3. The Pulumi
  * state still lists c1 and c2, so the next `pulumi up --refresh` would wait for their SSH timeouts. To avoid that wait,
- * the restore records the lost hosts in the marker of each surviving host. The marker is pulumi-mke's state file on a
- * host, `/etc/pulumi-mke/node.json`.
+ * the restore records the lost hosts in the marker of each surviving host.
  *
  * Storing the list in the cluster would not work, because every controller in the Pulumi state may be lost.
  */

@@ -3,8 +3,8 @@ import type { StoredFile } from "./backups";
 import { compareMachineIds } from "../membership/machine-id";
 
 /**
- * A host's marker file (`/etc/pulumi-mke/node.json`) normally names the resource that owns it. During a restore it has
- * this placeholder, and no resource may claim the host.
+ * A host's marker normally names the resource that owns it. During a restore it has this placeholder, and no resource
+ * may claim the host.
  */
 export const RESTORING_OWNER = "pulumi-mke/restore/unfinished/controller";
 /** The placeholder owner after the restore has finished. The first resource that lists the host takes it over. */

@@ -30,7 +30,7 @@ export interface MaintenanceInputs {
     readonly rebootTimeout: number;
 }
 
-/** Progress that is stored on the host (`/etc/pulumi-mke/node.json`), because a killed run does not save its state. */
+/** Progress that is stored in the host's marker, because a killed run does not save its state. */
 export interface MaintenanceRecord {
     /** The latest IDs that the node has completed or was created with, oldest first. */
     readonly done: readonly string[];

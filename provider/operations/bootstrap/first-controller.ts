@@ -3,8 +3,8 @@
  *
  * A stack may do this only once. Otherwise, replacing the first controller could create a second cluster. The
  * permission is a "ticket": the random ID of the stack's Bootstrap resource. When that resource is created,
- * `issueTicket` writes the ID to one host, as `token` in the marker file (`/etc/pulumi-mke/node.json`). The controller
- * on that host creates the cluster, and all other controllers join it.
+ * `issueTicket` writes the ID to one host, as `token` in the marker. The controller on that host creates the cluster,
+ * and all other controllers join it.
  */
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";

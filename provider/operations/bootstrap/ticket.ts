@@ -1,7 +1,7 @@
 /**
  * A ticket is a random ID that permits one bootstrap on one machine. It is stored twice: as a resource ID in Pulumi's
- * state, and in the host's marker file (`/etc/pulumi-mke/node.json`). A bootstrap requires both copies to match, so a
- * wiped or replaced host never starts a second cluster (safety.md 27).
+ * state, and in the host's marker. A bootstrap requires both copies to match, so a wiped or replaced host never starts
+ * a second cluster (safety.md 27).
  */
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";

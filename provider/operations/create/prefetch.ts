@@ -153,7 +153,7 @@ export class Prefetch {
         const { inputs, log, target } = receiver;
         const { machineId } = receiver.hostFacts;
         // `bindToMachine` makes commands fail if another machine takes over the address. It can also verify
-        // pulumi-mke's state file on the host, but the join rewrites that file, so only the machine ID is passed.
+        // the host's marker, but the join rewrites the marker, so only the machine ID is passed.
         const remove = (): Promise<void> =>
             target
                 .bindToMachine({ machineId })

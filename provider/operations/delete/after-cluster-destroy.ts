@@ -4,8 +4,6 @@
  * An ordinary delete needs the Kubernetes API and etcd. With `onLastController: "reset"`, however, deleting the last
  * controller destroys the cluster. Pulumi may still have to delete a worker afterwards, or to repeat the controller's
  * delete after an interruption. All that remains for such a delete is to reset the host, which erases k0s from it.
- *
- * The "marker" is `/etc/pulumi-mke/node.json` on a host. It records the owning resource and any unfinished operation.
  */
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";

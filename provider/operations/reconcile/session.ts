@@ -3,9 +3,9 @@
  * to w1 (the "target") over SSH, and to etcd and the Kubernetes API through an existing controller (the "helper"). The
  * reconcile loop (loop.ts) opens a new session for each attempt, or "round".
  *
- * To "probe" a host is to read its state (`HostFacts`) over SSH. That includes the "marker", pulumi-mke's state file on
- * the host. After a restore from a backup, the marker lists the "lost" hosts, which the user declared permanently gone.
- * Knowing them spares the run from waiting for their connections to time out.
+ * To "probe" a host is to read its state (`HostFacts`) over SSH. That includes the marker. After a restore from a
+ * backup, the marker lists the "lost" hosts, which the user declared permanently gone. Knowing them spares the run from
+ * waiting for their connections to time out.
  */
 import type { HostView } from "../../adapters/host";
 import { openHost } from "../../adapters/ssh/pool";

@@ -92,7 +92,7 @@ export async function planCopiesOf(
     return { files, directories: findMissingDirectories(operation, paths, factsByPath), ownerlessPaths: [] };
 }
 
-/** True if pulumi-mke created this file, according to the host's marker file (`/etc/pulumi-mke/node.json`). */
+/** True if pulumi-mke created this file, according to the host's marker. */
 export function isManagedFile(operation: HostContext, path: string): boolean {
     return getCreatedItems(operation)?.files.includes(path) === true;
 }

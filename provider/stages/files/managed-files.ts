@@ -2,7 +2,7 @@
  * Makes the files on a host match the node's `files` input. Only "managed" files, which pulumi-mke itself created, may
  * be overwritten or deleted. replaceable-files.ts has the exceptions.
  *
- * pulumi-mke tracks managed files in the "marker", its state file on the host. The marker holds:
+ * pulumi-mke tracks managed files in the host's marker, which holds:
  * - The paths of the files and directories that pulumi-mke created (`getCreatedItems`).
  * - An entry "<sha256> <size> <mtime>" for each file written for the `files` input (`recordedFiles`). While a file's
  *   size and mtime match its entry, the file need not be hashed again.

@@ -27,9 +27,8 @@ const RETEST_MS = 2000;
 const AGENT_CHECK = POD_CHECK_PREFIX + KONNECTIVITY_AGENT;
 
 /**
- * Measures the baseline, unless an earlier attempt has saved a baseline in the marker (pulumi-mke's state file on the
- * host). Measuring again would accept that attempt's damage as normal. The marker keeps the baseline until the node
- * passes its checks.
+ * Measures the baseline, unless an earlier attempt has saved a baseline in the marker. Measuring again would accept
+ * that attempt's damage as normal. The marker keeps the baseline until the node passes its checks.
  */
 export const takeBaseline = stage(
     STAGE,

@@ -2,8 +2,8 @@
  * A "maintenance" drains a node, runs the user's commands on the host (such as OS updates), and may reboot the host. It
  * runs once for each new value of the input `maintenance.id`.
  *
- * A killed run saves no Pulumi state, so progress is recorded in the "marker", pulumi-mke's state file on the host.
- * There, `done` lists the completed IDs, and `current` describes the unfinished maintenance.
+ * A killed run saves no Pulumi state, so progress is recorded in the marker. There, `done` lists the completed IDs, and
+ * `current` describes the unfinished maintenance.
  */
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";

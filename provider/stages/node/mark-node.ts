@@ -1,7 +1,7 @@
 /**
  * Records which Pulumi resource owns a node, and applies the program's labels and taints. Ownership is recorded in the
- * Node's annotations and in the "marker", pulumi-mke's state file on the host. The marker also records the operation in
- * progress, so that an interrupted operation can be resumed.
+ * Node's annotations and in the host's marker. The marker also records the operation in progress, so that an
+ * interrupted operation can be resumed.
  */
 import { isDeepStrictEqual } from "node:util";
 import {

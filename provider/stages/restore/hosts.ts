@@ -3,8 +3,7 @@
  * controller, say c1. The old cluster must not run alongside, so the surviving controllers c2 and c3 are "fenced":
  * their k0s service is removed and their etcd data is moved aside.
  *
- * In each step, `target` is the host that the step runs on. The "marker" is pulumi-mke's state file on that host. It
- * records the host's owner and the files that pulumi-mke created.
+ * In each step, `target` is the host that the step runs on.
  */
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";

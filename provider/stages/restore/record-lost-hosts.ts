@@ -10,8 +10,8 @@ import { reprobe } from "../reprobe";
  * When restoring a cluster from a backup, the user can declare hosts permanently lost, for example c2 and c3. The
  * Pulumi state still lists c2 and c3, so the next `pulumi up --refresh` would wait for their SSH timeouts.
  *
- * To avoid that wait, this step writes the lost addresses to the "marker" of a surviving host (`target`). The marker is
- * the file that records which Pulumi resource owns the host. The refresh reads the addresses from that file.
+ * To avoid that wait, this step writes the lost addresses to the marker of a surviving host (`target`). The refresh
+ * reads the addresses from that marker.
  */
 export const recordLostHosts = stage(
     "recording the lost hosts",

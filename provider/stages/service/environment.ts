@@ -54,7 +54,7 @@ export async function planEnvironment(
 }
 
 /**
- * Writes the k0s service's environment. New files are first listed in pulumi-mke's state file on the host, so that a
+ * Writes the k0s service's environment. New files are first listed in the host's marker, so that a
  * removal deletes them even after an interruption.
  */
 export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: InstallContext, deadline: Deadline) => {

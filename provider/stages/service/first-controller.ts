@@ -43,7 +43,7 @@ const WAIT_STAGE = "waiting for the new cluster";
 const SEAL_STAGE = "sealing the first controller";
 const MAX_RESTARTS = 3;
 
-/** Records the bootstrap in the marker, pulumi-mke's state file on the host, so that a later run can resume it. */
+/** Records the bootstrap in the marker, so that a later run can resume it. */
 export const recordBootstrap = stage(
     "recording the operation",
     COMMAND_SECONDS,

@@ -152,7 +152,7 @@ export async function restartK0s({ target, kind, heldLock }: HostOperation, dead
 /** Blanks the token that an interrupted join has left on the host. */
 export async function blankLeftoverToken(operation: HostOperation, deadline: Deadline): Promise<void> {
     const { hostFacts } = operation;
-    // The file still holds a real token, and pulumi-mke's state file (the marker) shows that it manages this host.
+    // The file still holds a real token, and the marker shows that pulumi-mke manages this host.
     const hasManagedToken = hostFacts.tokenFile === "token" && hostFacts.marker !== undefined;
     if (hasManagedToken && !needsTokenAtStart(operation)) await writeBlankToken(operation, deadline);
 }

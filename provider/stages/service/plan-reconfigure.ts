@@ -99,7 +99,6 @@ export async function planReconfigure(
     previousSettings: StoredNodeSettings,
     deadline: Deadline,
 ): Promise<ReconfigurePlan | undefined> {
-    // The marker, pulumi-mke's state file on the host, records any unfinished operation.
     const record = ownershipMarkerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
     const desiredSettings = record?.kind === "add" ? joinSettingsOf(operation.inputs) : settingsOf(operation.inputs);

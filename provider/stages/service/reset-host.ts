@@ -1,8 +1,8 @@
 /**
  * The steps that take k0s off a host: stop the service, run `k0s reset`, and delete what remains.
  *
- * "Managed files" are the files that pulumi-mke created on the host. They are listed in the "marker", pulumi-mke's
- * state file on the host. The marker is deleted last, so that an interrupted cleanup can be resumed.
+ * "Managed files" are the files that pulumi-mke created on the host. They are listed in the marker, which is deleted
+ * last, so that an interrupted cleanup can be resumed.
  */
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";

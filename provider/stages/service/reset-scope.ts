@@ -37,8 +37,8 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     const { dataDir, kubeletRootDir } = inputs;
     const { files = [], directories = [] } = getCreatedItems(machine) ?? {};
     const args = k0sUnitOf(hostFacts)?.args ?? inputs.installFlags;
-    // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
-    // has written is newer than the record in `hostFacts`.
+    // The operation in progress, from the marker. A record that this operation has written is newer than the record in
+    // `hostFacts`.
     const record = progress.marker.operation ?? ownershipMarkerOf(hostFacts)?.operation;
     const config = kind === "worker" ? undefined : await readConfig(machine, configPathOf(args), deadline);
     return {

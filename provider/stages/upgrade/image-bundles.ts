@@ -30,7 +30,7 @@ const STAGE = "waiting for the image import";
 
 /**
  * Builds the context for uploading a node's image bundles ahead of its upgrade. The node's identity comes from its
- * marker file, `/etc/pulumi-mke/node.json`. Returns undefined if there is no marker or no bundle.
+ * marker. Returns undefined if there is no marker or no bundle.
  *
  * No cluster lock is needed: only the resource that owns the host writes these files, and each write checks that the
  * marker still has that resource's token (safety.md 28).

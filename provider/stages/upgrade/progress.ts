@@ -1,7 +1,7 @@
 /**
  * Tracks a node's k0s upgrade from start to finish, so that a later `pulumi up` can resume an interrupted upgrade. This
  * file writes two records:
- * - The "marker", pulumi-mke's state file on the host, says that this node is being upgraded.
+ * - The host's marker says that this node is being upgraded.
  * - An annotation on the cluster (`UpgradeRecord`) lists the versions that controllers may run during the upgrade.
  *   Without the annotation, pulumi-mke refuses to work on a cluster whose controllers run different versions.
  */
