@@ -12,8 +12,13 @@ import { apply, readyPodsOf, replicasDuring } from "./pods";
 /** Longer than the minute after which a NotReady Node counts as broken. */
 const BROKEN_AFTER_MS = 65_000;
 const KUBELET = "$(cat /run/k0s/kubelet.pid)";
-/** The sessions are the children of sshd. The pause lets the session that runs this command end first. */
-const END_SESSIONS = "systemd-run -q sh -c 'sleep 0.5; kill `pgrep -P $0`' $(systemctl show -p MainPID --value ssh)";
+/** Ends the children of sshd, except the session that runs this script. Prints the PID of each one that has ended. */
+const END_SESSIONS = `
+sshd=$(systemctl show -p MainPID --value ssh)
+[ "$sshd" -gt 1 ] || exit 1
+for pid in $(pgrep -P "$sshd" | grep -vx -e "$PPID" -e "$(ps -o ppid= -p "$PPID" | tr -d ' ')"); do
+  if kill "$pid" && timeout 5 tail --pid="$pid" -s 0.1 -f /dev/null; then echo "$pid"; fi
+done`;
 
 function nodes(controllers: readonly Machine[], workers: readonly Machine[]): DesiredNodes {
     return { controllers, workers, controllerInputs: V1, workerInputs: V1 };
@@ -23,11 +28,13 @@ async function nodesOfReady(app: string): Promise<string[]> {
     return (await readyPodsOf(c1, app)).map(({ node }) => node);
 }
 
-async function dropSshAfter(check: () => Promise<unknown>): Promise<void> {
+/** Returns the number of sessions that it has ended. The test has none open meanwhile, so they are the provider's. */
+async function dropSshAfter(check: () => Promise<unknown>): Promise<number> {
     await eventually(300, check);
-    console.log("lab: ending all SSH sessions");
-    await Promise.all([c1, c2, c3].map((machine) => runOn(machine, END_SESSIONS)));
-    await sleep(2000);
+    const outputs = await Promise.all([c1, c2, c3].map((machine) => runOn(machine, END_SESSIONS)));
+    const ended = outputs.join("\n").match(/^\d+$/gm)?.length ?? 0;
+    console.log(`lab: ended ${ended} SSH sessions`);
+    return ended;
 }
 
 describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
@@ -79,9 +86,10 @@ describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
     it("replaces a controller in one run, although its SSH connections end during the join and the removal", async () => {
         await bootMachine(c3);
         lab().controllers.splice(0, Infinity, c1, c3);
+        const ended = { join: 0, removal: 0 };
         const dropConnections = async (): Promise<void> => {
-            await dropSshAfter(async () => assert.equal((await listEtcdMembers(c1)).length, 3));
-            await dropSshAfter(async () => {
+            ended.join = await dropSshAfter(async () => assert.equal((await listEtcdMembers(c1)).length, 3));
+            ended.removal = await dropSshAfter(async () => {
                 const isLeaving =
                     (await cordonedNodes(c1)).includes("c2") || !(await listNames(c1, "nodes")).includes("c2");
                 assert.ok(isLeaving);
@@ -90,6 +98,7 @@ describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
         const output = await lab().outputDuring(() =>
             Promise.all([lab().up(nodes([c1, c3], [w2])), dropConnections()]),
         );
+        assert.ok(ended.join > 0 && ended.removal > 0, `ended SSH sessions: ${JSON.stringify(ended)}`);
         assert.doesNotMatch(output, /is unreachable/);
         await assertCluster({ controllers: [c1, c3], workers: [w2], blank: [c2] });
         assert.deepEqual(await cordonedNodes(c1), []);
