@@ -112,6 +112,8 @@ describe("draining a node", () => {
             return KubeletWatch.createIfAlive(operation, node("c3"))?.hasKubeletStopped();
         };
         assert.equal(await renewedAt(new Date(NOW - 5000).toISOString()), false);
+        // A restart of k0s costs a few renewals, but the Lease has not expired.
+        assert.equal(await renewedAt(new Date(NOW - 35_000).toISOString()), false);
         assert.equal(await renewedAt(new Date(NOW - 60_000).toISOString()), true);
         assert.equal(await renewedAt(""), false);
     });
