@@ -41,6 +41,9 @@ export type LeaveMethod = "spec-leave" | "member-remove";
 export const RECOVER_OTHERS_ADVICE =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
+/** Advice if an unhealthy member blocks a join. Pulumi creates before it deletes, so one run cannot do both. */
+export const REMOVE_BEFORE_JOIN_ADVICE =
+    "To replace a controller that responds but cannot be repaired, first remove it in a run that adds no controller.";
 const RECOVER_QUORUM_ADVICE =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
     `${START_REQUIRES_DATA_WARNING} ${RESTORE_ADVICE}`;
@@ -108,7 +111,7 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
     if (healthy < voters)
         return deny(
             `${describeVoters(healthy, voters)}; all must be healthy to add a controller`,
-            RECOVER_OTHERS_ADVICE,
+            `${RECOVER_OTHERS_ADVICE} ${REMOVE_BEFORE_JOIN_ADVICE}`,
         );
     return { ok: true };
 }

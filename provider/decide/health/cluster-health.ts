@@ -22,6 +22,7 @@ import { isUnmanaged } from "./autoscaled";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
+import { REMOVE_BEFORE_JOIN_ADVICE } from "../etcd/quorum";
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
@@ -140,7 +141,7 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
 function deadControllerAdvice({ members }: ClusterFacts): string {
     const hosts = members.filter(({ health }) => health !== "healthy").flatMap(({ peerHosts }) => peerHosts);
     return (
-        "To replace a controller that responds but cannot be repaired, first remove it in a run that adds no controller. " +
+        `${REMOVE_BEFORE_JOIN_ADVICE} ` +
         "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the " +
         `program; then run \`${removeUnreachableCommand(hosts)}\`.`
     );

@@ -154,6 +154,7 @@ describeScenes("a broken node with a local volume", __filename, [
         async play(scene) {
             const db = await stopK0s(scene, "c3", { ...DB, on: ["c3"] });
             assert.match(await scene.preview({ cp }), /first remove it in a run that adds no controller/);
+            assert.match(await scene.tryUp({ cp }), /first remove it in a run that adds no controller/);
             assert.match(await scene.preview({ cp: "c1 c2" }), /"move" }` to `drain.rules` of every controller that/);
             await scene.up({ cp: "c1 c2", plane: { drain: MOVE } });
             await scene.up({ cp, plane: { drain: MOVE } });
