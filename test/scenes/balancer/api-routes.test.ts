@@ -112,6 +112,23 @@ const pinnedAddress: SceneCase[] = [
         },
     },
     {
+        title: "leaves last although the DaemonSets cannot be read for 5 s when the removals begin",
+        start: START,
+        async play(scene) {
+            await installChart(scene, "c1");
+            const { sim } = scene;
+            let failsUntil: number | undefined;
+            sim.world.requests.intercept(({ what }) => {
+                const isRemoving = scene.log.some((line) => line.startsWith("c3: joined"));
+                if (!isRemoving || !what.endsWith("/daemonsets")) return undefined;
+                failsUntil ??= sim.now + 5;
+                return sim.now < failsUntil ? "dropped" : undefined;
+            });
+            await scene.up({ ...NEW_HOSTS, ...withChart(BALANCER_ADDRESS) });
+            assert.deepEqual([failsUntil !== undefined, scene.erased.at(-1)], [true, "c1"]);
+        },
+    },
+    {
         title: "leaves with a warning once the loss of the DaemonSet's endpoint is accepted",
         start: START,
         async play(scene) {

@@ -92,8 +92,9 @@ describeScenes("a fault of the old node", __filename, [
             assert.match(await scene.tryUp({ per: { w1: { maintenance } } }), /agent/);
         },
     },
-    {
-        title: "does not let an outdated annotation hide that a restarting worker depends on a controller",
+    // After 25 s, the worker's heartbeat is stale, but its Node is still Ready.
+    ...[0, 25].map((seconds): SceneCase => ({
+        title: `does not let an outdated annotation hide that a worker depends on a controller, ${seconds} s into its restart`,
         // The worker's inputs do not change, so only the controller's removal reads its host.
         start: { ...start, cp: "c1 c2 c3", balancer: "none", plain: true, per: { w1: THROUGH_C2 } },
         async play(scene) {
@@ -102,13 +103,14 @@ describeScenes("a fault of the old node", __filename, [
             sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) =>
                 Object.assign(metadata.annotations ?? {}, annotations),
             );
-            restartK0s(scene, "w1", 20);
+            restartK0s(scene, "w1", seconds + 10);
+            await scene.wait(seconds);
             await scene.tryUp({ cp: "c2 c3" });
-            assert.match(scene.log.join("\n"), /the API address on w1 cannot be read/);
             await scene.wait();
             assert.deepEqual(scene.usable, ["w1"]);
+            assert.match(scene.log.join("\n"), /the API address on w1 cannot be read/);
         },
-    },
+    })),
     {
         title: "does not skip the check of the balancer if its certificate cannot be fetched once",
         start: { cp: "c1 c2 c3", balancer: "nlb", targets: "c3", role: "controller" },
