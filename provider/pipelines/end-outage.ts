@@ -14,7 +14,7 @@ import type { InstallContext } from "../stages/operation";
 import { writeHostMarker } from "../stages/record-operation";
 import { readK0sStatus } from "../stages/reprobe";
 import { protectLaterEdits } from "../stages/service/later-edits";
-import { isRollbackQuorumSafe, restorePreviousFiles } from "../stages/service/reconfigure-service";
+import { isRollbackQuorumSafe, restoreAndRestart, restorePreviousFiles } from "../stages/service/reconfigure-service";
 import {
     discardRestorePointIfRecovered,
     readRestorePoint,
@@ -161,14 +161,18 @@ async function rollBack(
     const databaseBytes = (cluster && (await bestEffort(cluster.etcd.status())))?.dbSize ?? Infinity;
     const watch = host.progress.writeWatch ?? newWatch(point, { isRestored: false });
     host.progress.writeWatch = { ...watch, point: { ...point, databaseBytes } };
-    if (settings !== undefined && !(await isRollbackQuorumSafe(host, point.peers, cluster))) {
+    if (settings === undefined) {
+        await restorePreviousFiles(host, undefined);
+        return;
+    }
+    if (!(await isRollbackQuorumSafe(host, point.peers, cluster))) {
         const what = "Its rollback needs a restart: repair the other controllers, then run `pulumi up` again.";
         throw new RefusedError({ stage: "restoring the old settings", host: host.inputs.host, what });
     }
     // Pulumi may call this controller's `diff` only after the operation that the outage blocks.
-    if (settings !== undefined) host.log.warn(`${host.nodeName} is rolled back to end an outage: k0s restarts`);
-    await restorePreviousFiles(host, settings);
-    if (settings !== undefined) await recordRollback(host);
+    host.log.warn(`${host.nodeName} is rolled back to end an outage: k0s restarts`);
+    await restoreAndRestart(host, settings, point.peers, cluster);
+    await recordRollback(host);
 }
 
 /** Only then can the controller be a helper. */

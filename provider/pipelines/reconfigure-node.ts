@@ -41,6 +41,7 @@ import {
 } from "../stages/record-operation";
 import {
     isRollbackQuorumSafe,
+    restoreAndRestart,
     restorePreviousFiles,
     restartWithNewSettings,
     rewriteService,
@@ -266,7 +267,7 @@ export async function restoreSettings(
     const encryptedFiles = keepsKeyPath ? plan.encryptedRollbackFiles : undefined;
     // The restore point always keeps a new encryption, because a later run cannot tell whether it was used.
     const settings = plan.encryptedRollbackFiles === undefined ? point?.settings : encryptedFiles;
-    await restorePreviousFiles(operation, settings ?? plan.rollbackFiles);
+    await restoreAndRestart(operation, settings ?? plan.rollbackFiles, listEtcdPeers(operation), operation.cluster);
     try {
         await waitForK0sAfterRestart(operation);
         if (phase === "recovering") await waitForRecovery(operation);

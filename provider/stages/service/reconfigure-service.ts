@@ -12,7 +12,7 @@ import { mayRestart } from "../../decide/rollout/restart";
 import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
-import { RefusedError, ApiError } from "../../basics/errors";
+import { RefusedError, ApiError, isDropped } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
@@ -107,6 +107,26 @@ export const restorePreviousFiles = loggedStage(
     // Roll back even if the Pulumi engine has exited.
     { runsAfterEngineExit: true },
 );
+
+/**
+ * `restorePreviousFiles` with a restart. If the connection drops, k0s may still run with the new settings, and no new
+ * round resumes a rollback. So it is repeated once, if etcd still tolerates that. `peers` are the other members' addresses.
+ */
+export async function restoreAndRestart(
+    host: InstallContext,
+    settings: readonly FileContent[],
+    peers: readonly string[],
+    cluster: ClusterConnection | undefined,
+): Promise<void> {
+    // The first attempt resets the write watch, which tells whether this controller still votes.
+    const beforeRestore = { ...host, progress: { ...host.progress } };
+    try {
+        await restorePreviousFiles(host, settings);
+    } catch (error) {
+        if (!isDropped(error) || !(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
+        await restorePreviousFiles(host, settings);
+    }
+}
 
 /**
  * Restarts k0s with the new settings, or enables and starts the service if it is `stopped`. `onBeforeRestart` is called

@@ -1,7 +1,7 @@
 /** An error that passes within a minute does not fail a run. One that lasts does, and no later than that. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { isCordon, isScript, type Matcher } from "../../world/engine/events";
+import { isCordon, isScript, type Matcher, serviceActionOf } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import type { RequestFailure, SimRequest } from "../../world/sim/model/requests";
 
@@ -166,6 +166,30 @@ describeScenes("a transient error", __filename, [
             assert.deepEqual(scene.erased, []);
         },
     },
+    ...[false, true].map((isPeerDown): SceneCase => ({
+        title: isPeerDown
+            ? "does not repeat a rollback's restart once another member is down"
+            : "does not end a rollback if its restart loses the connection",
+        start: START,
+        async play(scene) {
+            const rereads = (): number => count(scene, (event) => serviceActionOf(event) === "reread");
+            scene.once(
+                (event) => serviceActionOf(event) === "reread" && rereads() === 2,
+                () => {
+                    failOnce(scene, request(/^c1 service$/), "dropped");
+                    if (isPeerDown) scene.sim.getHost("c3").powerOff();
+                },
+            );
+            const k0sConfig = { spec: { controllerManager: { extraArgs: { "no-such-flag": "1" } } } };
+            const error = await scene.tryUp({ per: { c1: { k0sConfig } } });
+            assert.match(
+                error,
+                isPeerDown ? /1 of 2 other voting members are healthy/ : /were restored, and k0s runs with them/,
+            );
+            const restarts = count(scene, (event) => serviceActionOf(event) === "restart");
+            assert.deepEqual([rereads(), restarts], isPeerDown ? [2, 1] : [3, 2]);
+        },
+    })),
     {
         title: "causes no drift in a refresh",
         start: START,
