@@ -117,6 +117,8 @@ const pinnedAddress: SceneCase[] = [
         async play(scene) {
             await installChart(scene, "c1");
             const { sim } = scene;
+            // In this order of calls, c1 would otherwise be the first to leave.
+            scene.stack.shuffleCalls(1);
             let failsUntil: number | undefined;
             sim.world.requests.intercept(({ what }) => {
                 const isRemoving = scene.log.some((line) => line.startsWith("c3: joined"));
