@@ -44,14 +44,14 @@ const FROM_AGENT = e2e("security/keys", "withEnvironment({ SSH_AUTH_SOCK: agent.
 /** Every command of README, CONTRIBUTING and the guides, in their order. */
 export const COMMANDS: Readonly<Record<string, readonly (readonly [command: string, trial: Trial])[]>> = {
     "README.md": [
-        ["npm ci && npm run demo", ci("npm run demo")],
-        ["npm test", ci("tests npm test")],
-        ["npm run test:fast", ci("one npm run test:fast")],
-        [ONE_FILE, ci(ONE_FILE)],
         ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
         [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
         ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
+        ["npm ci && npm run demo", ci("npm run demo")],
+        ["npm test", ci("tests npm test")],
+        ["npm run test:fast", ci("one npm run test:fast")],
+        [ONE_FILE, ci(ONE_FILE)],
         ["pulumi login --local", README_IN_LAB],
         ["pulumi stack init prod", README_IN_LAB],
         ["pulumi up", cannot(MACHINES, INSTALLED)],
