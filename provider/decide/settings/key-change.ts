@@ -33,12 +33,21 @@ export function findLoadedKeys(server: RunningServer): ServerKeys["loaded"] {
     return [...record.candidates.map((entries) => new Map(entries)), ...(reloadsAutomatically ? [onDisk] : [])];
 }
 
+export interface DroppedKey {
+    readonly resource: string;
+    readonly key: string;
+    /** The new file has a key of this name, with another secret. */
+    readonly hasOtherSecret: boolean;
+    /** Such as `3 stored values`. */
+    readonly usedBy: readonly string[];
+}
+
 /** Lists the keys that `next` lacks although they are, or may be, in use. `servers` are all controllers. */
 export function listDroppedKeys(
     next: EncryptionKeys,
     servers: readonly ServerKeys[],
     uses: readonly KeyUse[],
-): string[] {
+): DroppedKey[] {
     const stored = uses
         .filter((use) => becomesUnreadable(use, next, servers))
         .map(({ resource, key, count }) => ({ resource, key, why: formatCount(count, "stored value") }));
@@ -49,13 +58,18 @@ export function listDroppedKeys(
                 .map(({ name }) => ({ resource, key: name, why: describeWriter(server) })),
         ),
     );
-    const reasons = new Map<string, Set<string>>();
+    const dropped = new Map<string, DroppedKey>();
     for (const { resource, key, why } of [...stored, ...written]) {
-        const hasName = keysForResource(next, resource).some(({ name }) => name === key);
-        const subject = `${resource}: ${key} ${hasName ? "gets another secret" : "is dropped"}`;
-        reasons.set(subject, (reasons.get(subject) ?? new Set<string>()).add(why));
+        const id = `${resource} ${key}`;
+        const hasOtherSecret = keysForResource(next, resource).some(({ name }) => name === key);
+        const usedBy = [...new Set(dropped.get(id)?.usedBy).add(why)];
+        dropped.set(id, { resource, key, hasOtherSecret, usedBy });
     }
-    return [...reasons].map(([subject, whys]) => `${subject}, but is used by ${[...whys].join(", ")}`);
+    return [...dropped.values()];
+}
+
+export function describeDroppedKey({ resource, key, hasOtherSecret, usedBy }: DroppedKey): string {
+    return `${resource}: ${key} ${hasOtherSecret ? "gets another secret" : "is dropped"}, but is used by ${usedBy.join(", ")}`;
 }
 
 export function listKnownKeys(next: EncryptionKeys, servers: readonly ServerKeys[]): EncryptionKeys[] {
@@ -86,12 +100,12 @@ function describeWriter({ name, loaded }: ServerKeys): string {
 }
 
 /** `uninspected` names the controllers whose hosts could not be reached. */
-export function adviseOnDroppedKeys(dropped: readonly string[], uninspected: readonly string[]): string {
+export function adviseOnDroppedKeys(dropped: readonly DroppedKey[], uninspected: readonly string[]): string {
     const waiver =
         uninspected.length === 0
             ? ""
             : ` ${shortList(uninspected)} could not be inspected; if it no longer writes with such a key, run ${acceptDegradedCommand(uninspected)}.`;
-    const keep = dropped.some((line) => line.includes(`: ${IDENTITY_PROVIDER} `))
+    const keep = dropped.some(({ key }) => key === IDENTITY_PROVIDER)
         ? "Keep these keys in the file, and `identity: {}` as the last provider; give a new secret a new name."
         : "Keep these keys in the file; give a new secret a new name.";
     return `${keep} A key can go once all controllers have restarted with another first key, and all objects have been rewritten.${waiver}`;

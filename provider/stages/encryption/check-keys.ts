@@ -11,6 +11,7 @@ import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import { selectDepartingNodes } from "../../decide/removal/departing-nodes";
 import {
     adviseOnDroppedKeys,
+    describeDroppedKey,
     hasLoaded,
     listDroppedKeys,
     listKnownKeys,
@@ -51,45 +52,67 @@ export interface PlannedKeys {
 /** Refuses only if the file or its path changes, or if a restart loads a file that has changed earlier. */
 export const checkEncryptionKeys = onlyIf(
     (operation: HostOperation, planned: PlannedKeys) => usesEncryption(operation, planned.config),
-    stage(
-        STAGE,
-        ({ timeouts }) => timeouts.api,
-        async (operation: HostOperation, planned: PlannedKeys, deadline: Deadline): Promise<Outcome> => {
-            const { target, cluster, nodeName, log } = operation;
-            const isMember = findNodeMember(operation) !== undefined;
-            // A new controller is compared with the helper controller.
-            const host = isMember ? target : cluster.helperController;
-            const { config } = await readStartupConfig(host, deadline);
-            const current = await readKeyFile(host, config, deadline);
-            const next = await readNextKeyFile(operation, planned, current, deadline);
-            const isEdited = next.path !== current.path || next.text !== current.text;
-            // Another check reports a missing file.
-            if (next.text === undefined || (!isEdited && !planned.startsK0s)) return nothingToDo(UNCHANGED);
-            const after = fingerprintKeys(next.text);
-            const own = isMember
-                ? await readServerKeys(operation, { name: nodeName, assumed: after }, deadline)
-                : undefined;
-            if (!isEdited && own !== undefined && hasLoaded(own, after)) return nothingToDo(UNCHANGED);
-            // A new controller copies an unedited file from a server that has started with it, unless that server reloads.
-            if (next.path !== "" && (isEdited || isMember || reloadsKeys(config))) {
-                const flags = keyFileFlagsOf(planned.config ?? config, operation.inputs.k0sConfig);
-                refuseInvalidFile(operation, next.path, tryParseK0sYaml(next.text), flags);
-            }
-            const before = current.text === undefined ? after : fingerprintKeys(current.text);
-            const others = await readOtherServers(operation, before, deadline);
-            const change = { path: next.path, before, after, own, others, etcdPrefix: etcdPrefixOf(config) };
-            if (isEdited || isMember) await refuseDroppedKeys(operation, change, deadline);
-            for (const warning of warnOfUnknownFirstKeys(after, others)) log.warn(warning);
-            if (own === undefined) return undefined;
-            if (isEdited || own.loaded !== undefined) noteKeyChange(operation, change, own);
-            if (!planned.startsK0s && !reloadsKeys(config) && !hasLoaded(own, after))
-                log.warn(
-                    `the API server loads ${next.path} only when it starts: change \`restartTriggers\` to restart k0s`,
-                );
-            return undefined;
-        },
-    ),
+    stage(STAGE, ({ timeouts }) => timeouts.api, checkKeys),
 );
+
+/** The key file before and after the operation. */
+interface FileChange {
+    /** The k0s.yaml that the API server starts with now. */
+    readonly config: unknown;
+    readonly current: KeyFile;
+    /** Empty if the new k0s.yaml configures no encryption. */
+    readonly path: string;
+    readonly text: string;
+    /** The path or the text changes. */
+    readonly isEdited: boolean;
+    readonly flags: KeyFileFlags;
+}
+
+async function checkKeys(operation: HostOperation, planned: PlannedKeys, deadline: Deadline): Promise<Outcome> {
+    const isMember = findNodeMember(operation) !== undefined;
+    // A new controller is compared with the helper controller.
+    const host = isMember ? operation.target : operation.cluster.helperController;
+    const { config } = await readStartupConfig(host, deadline);
+    const current = await readKeyFile(host, config, deadline);
+    const { path, text } = await readNextKeyFile(operation, planned, current, deadline);
+    // Another check reports a missing file.
+    if (text === undefined) return nothingToDo(UNCHANGED);
+    const isEdited = path !== current.path || text !== current.text;
+    if (!isEdited && !planned.startsK0s) return nothingToDo(UNCHANGED);
+    const flags = keyFileFlagsOf(planned.config ?? config, operation.inputs.k0sConfig);
+    const file = { config, current, path, text, isEdited, flags };
+    return isMember ? checkMember(operation, file, planned, deadline) : checkNewController(operation, file, deadline);
+}
+
+async function checkNewController(operation: HostOperation, file: FileChange, deadline: Deadline): Promise<undefined> {
+    // An unedited file is valid, because the helper's API server has started with it, unless that server reloads it.
+    if (file.isEdited || reloadsKeys(file.config)) refuseInvalidFile(operation, file);
+    const change = await inspectChange(operation, file, deadline);
+    if (file.isEdited) await refuseDroppedKeys(operation, change, change.others, deadline);
+    for (const warning of warnOfUnknownFirstKeys(change.after, change.others)) operation.log.warn(warning);
+    return undefined;
+}
+
+async function checkMember(
+    operation: HostOperation,
+    file: FileChange,
+    { startsK0s }: PlannedKeys,
+    deadline: Deadline,
+): Promise<Outcome> {
+    const { nodeName, log } = operation;
+    const keys = fingerprintKeys(file.text);
+    const own = await readServerKeys(operation, { name: nodeName, assumed: keys }, deadline);
+    const isLoaded = hasLoaded(own, keys);
+    if (!file.isEdited && isLoaded) return nothingToDo(UNCHANGED);
+    refuseInvalidFile(operation, file);
+    const change = await inspectChange(operation, file, deadline);
+    await refuseDroppedKeys(operation, change, [own, ...change.others], deadline);
+    for (const warning of warnOfUnknownFirstKeys(keys, change.others)) log.warn(warning);
+    if (file.isEdited || own.loaded !== undefined) noteKeyChange(operation, change, own);
+    if (!isLoaded && !startsK0s && !reloadsKeys(file.config))
+        log.warn(`the API server loads ${file.path} only when it starts: change \`restartTriggers\` to restart k0s`);
+    return undefined;
+}
 
 async function readNextKeyFile(
     { inputs, target, cluster, valueChanges }: HostOperation,
@@ -111,7 +134,9 @@ async function readNextKeyFile(
     };
 }
 
-function refuseInvalidFile(operation: HostOperation, path: string, file: unknown, flags: KeyFileFlags): void {
+function refuseInvalidFile(operation: HostOperation, { path, text, flags }: FileChange): void {
+    if (path === "") return;
+    const file = tryParseK0sYaml(text);
     const problems = findKeyFileProblems(file, flags);
     if (problems.length > 0)
         throw hostRefusal(operation, {
@@ -136,7 +161,6 @@ interface InspectedChange {
     /** The keys in the file that the change replaces. */
     readonly before: EncryptionKeys;
     readonly after: EncryptionKeys;
-    readonly own: ServerKeys | undefined;
     readonly others: readonly OtherServer[];
     readonly etcdPrefix: string;
 }
@@ -145,10 +169,24 @@ interface OtherServer extends ServerKeys {
     readonly isUninspected?: true;
 }
 
-async function refuseDroppedKeys(operation: HostOperation, change: InspectedChange, deadline: Deadline): Promise<void> {
-    const { path, after, own, others, etcdPrefix } = change;
+async function inspectChange(
+    operation: HostOperation,
+    { config, current, path, text }: FileChange,
+    deadline: Deadline,
+): Promise<InspectedChange> {
+    const before = fingerprintKeys(current.text ?? text);
+    const others = await readOtherServers(operation, before, deadline);
+    return { path, before, after: fingerprintKeys(text), others, etcdPrefix: etcdPrefixOf(config) };
+}
+
+/** `servers` are all controllers that have joined. */
+async function refuseDroppedKeys(
+    operation: HostOperation,
+    { path, after, others, etcdPrefix }: InspectedChange,
+    servers: readonly ServerKeys[],
+    deadline: Deadline,
+): Promise<void> {
     const { helperController: host, helperControllerFacts: helper } = operation.cluster;
-    const servers = own === undefined ? others : [own, ...others];
     const etcd = { host, dataDir: helper.dataDir, etcdPrefix };
     const dropped = listDroppedKeys(after, servers, await countKeyUses(etcd, listKnownKeys(after, servers), deadline));
     if (dropped.length === 0) return;
@@ -156,7 +194,7 @@ async function refuseDroppedKeys(operation: HostOperation, change: InspectedChan
     throw hostRefusal(operation, {
         stage: STAGE,
         what: `${path === "" ? "a k0s.yaml without encryption" : path} would make stored objects unreadable`,
-        output: dropped.join("\n"),
+        output: dropped.map(describeDroppedKey).join("\n"),
         advice: adviseOnDroppedKeys(dropped, uninspected),
         topic: "k0s-settings",
     });
