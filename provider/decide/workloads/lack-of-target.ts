@@ -8,26 +8,27 @@ import { mayBeEdited } from "./room";
 import { expectsNewNode } from "./successors";
 import { areTaintsTolerated, matchesNodeAffinity } from "./volumes";
 
-/** The wiped candidates, which only a rebuild makes usable. Undefined if anything else may yield a Node for the pods. */
-export function findLiftingNodes(
+/**
+ * Whether a step of the run may provide a Node for the pods, other than by rebuilding a wiped Node. The `candidates`
+ * are the remaining Nodes, none of which can take the pods now.
+ */
+export function mayGainTarget(
     pods: readonly WorkloadPod[],
     candidates: readonly NodeObject[],
     cluster: ClusterFacts,
     departures: RemovalContext,
-): string[] | undefined {
-    if (expectsNewNode(cluster, departures) || hasUndecidedNodes(departures.standings)) return undefined;
-    const startupKeys = departures.declaredNodes.flatMap(({ startupTaints = [] }) =>
+): boolean {
+    if (expectsNewNode(cluster, departures) || hasUndecidedNodes(departures.standings)) return true;
+    return candidates
+        .filter((node) => !isWipedNode(node, cluster))
+        .some((node) => !excludesAnyPod(node, pods, departures) || mayBeEdited(node, departures));
+}
+
+/** Whether the Node's labels or taints keep one of the pods off. Startup taints are temporary, and do not count. */
+function excludesAnyPod(node: NodeObject, pods: readonly WorkloadPod[], { declaredNodes }: RemovalContext): boolean {
+    const startupKeys = declaredNodes.flatMap(({ startupTaints = [] }) =>
         startupTaints.map((taint) => parseTaint(taint).key),
     );
-    const staysUnfit = (node: NodeObject): boolean => {
-        const taints = node.taints.filter((taint) => keepsPodsOff(taint) && !startupKeys.includes(taint.key));
-        const isUnfit = pods.some(
-            (pod) => !matchesNodeAffinity(node, pod) || !areTaintsTolerated({ ...node, taints }, pod),
-        );
-        return isUnfit && !mayBeEdited(node, departures);
-    };
-    const wiped = candidates.filter((node) => isWipedNode(node, cluster));
-    return candidates.every((node) => wiped.includes(node) || staysUnfit(node))
-        ? wiped.map(({ name }) => name)
-        : undefined;
+    const taints = node.taints.filter((taint) => keepsPodsOff(taint) && !startupKeys.includes(taint.key));
+    return pods.some((pod) => !matchesNodeAffinity(node, pod) || !areTaintsTolerated({ ...node, taints }, pod));
 }

@@ -81,8 +81,10 @@ export interface Obstacle {
     readonly advice?: string;
     /** Only a rule with `pods: "evict"` for this pod lifts the obstacle. */
     readonly stayingPod?: RuleSubject;
-    /** In a preview: the obstacle lasts unless the run rebuilds one of these Nodes. Empty if nothing lifts it. */
-    readonly liftedBy?: readonly string[] | undefined;
+    /** In a preview: no step of the run lifts the obstacle, unless it rebuilds one of the `wipedNodes`. */
+    readonly outlastsRun?: boolean;
+    /** The names of the remaining Nodes whose machines were wiped. */
+    readonly wipedNodes?: readonly string[];
     /** No other rule would help either. */
     readonly lacksNode?: true;
     readonly isTransient?: boolean;

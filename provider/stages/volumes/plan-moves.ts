@@ -3,7 +3,7 @@ import { Deadline } from "../../basics/deadline";
 import { adviceText, MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isWipedNode, rebuildAdvice } from "../../decide/dead-nodes/wiped-nodes";
-import { findLiftingNodes } from "../../decide/workloads/lack-of-target";
+import { mayGainTarget } from "../../decide/workloads/lack-of-target";
 import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
 import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
@@ -124,23 +124,21 @@ class MovePlanner {
             findRivals(volumes, node, this.allVolumes).some(({ isDiscovered }) => isDiscovered),
         );
         const { clusterFacts } = this.operation;
-        const isAnyWiped = candidates.some((node) => isWipedNode(node, clusterFacts));
+        const wipedNodes = candidates.filter((node) => isWipedNode(node, clusterFacts)).map(({ name }) => name);
         const advice = adviceText([
             isOffered ? RIVAL_ADVICE : undefined,
-            isAnyWiped ? rebuildAdvice(clusterFacts) : NO_TARGET_ADVICE,
+            wipedNodes.length > 0 ? rebuildAdvice(clusterFacts) : NO_TARGET_ADVICE,
         ]);
-        const liftedBy = isTransient ? await this.findLiftingNodes(users, candidates) : undefined;
-        return { what: shortList(reasons, 3) || "no other Node remains", advice, isTransient, liftedBy };
+        const outlastsRun = isTransient && !(await this.mayGainTarget(users, candidates));
+        const what = shortList(reasons, 3) || "no other Node remains";
+        return { what, advice, isTransient, outlastsRun, wipedNodes };
     }
 
-    private async findLiftingNodes(
-        users: readonly WorkloadPod[],
-        candidates: readonly NodeObject[],
-    ): Promise<string[] | undefined> {
+    /** A worker may also join by itself, with a token. */
+    private async mayGainTarget(users: readonly WorkloadPod[], candidates: readonly NodeObject[]): Promise<boolean> {
         const { cluster, clusterFacts, departures } = this.operation;
-        const nodes = findLiftingNodes(users, candidates, clusterFacts, departures());
-        const tokens = nodes === undefined ? [] : await cluster.kube.workerTokens();
-        return tokens.some((token) => invitesWorkers(token, cluster.kube.now())) ? undefined : nodes;
+        if (mayGainTarget(users, candidates, clusterFacts, departures())) return true;
+        return (await cluster.kube.workerTokens()).some((token) => invitesWorkers(token, cluster.kube.now()));
     }
 
     /** Returns the volumes with their sizes, or why one cannot be copied. */

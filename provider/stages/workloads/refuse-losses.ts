@@ -128,8 +128,9 @@ function ignoredMoveNote({ inputs, isDryRun }: Subject, { volume }: VolumeLoss):
 
 /** For a loss that a dry run has let pass. The preview fails once it knows that the run does not lift the obstacle. */
 export function toRunObstacle(operation: Subject, loss: Loss): RefusedObstacle | undefined {
-    const nodes = isVolumeLoss(loss) ? loss.volume.obstacle?.liftedBy : undefined;
-    if (nodes === undefined || !isUndecided(operation, loss)) return undefined;
+    const obstacle = isVolumeLoss(loss) ? loss.volume.obstacle : undefined;
+    if (obstacle?.outlastsRun !== true || !isUndecided(operation, loss)) return undefined;
+    const { wipedNodes: nodes = [] } = obstacle;
     const what = `the removal of ${operation.nodeName} is blocked, and no step of this run changes that: ${loss.what}`;
     const refusal = { ...refuse(what, [], "workloads"), advice: adviceFor(operation, [loss]).join(" ") };
     return { nodes, tolerated: nodes.length - 1, refusal };
