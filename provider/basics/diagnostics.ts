@@ -22,9 +22,6 @@ export interface Diagnostic {
 /** Sends a diagnostic to the Pulumi engine. Calls `fallBack` if the diagnostic cannot be delivered. */
 export type DiagnosticSink = (diagnostic: Diagnostic, fallBack: () => void) => void;
 
-/** Preview messages use these capitalised words for changes that lose data or stop pods. Such lines become warnings. */
-const DESTRUCTIVE = /\b(ERASED|REBOOTED)\b/;
-
 let sink: DiagnosticSink | undefined;
 
 export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
@@ -45,15 +42,14 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
     const withName = (text: string): string =>
         defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
-        line(text, minLevel = "normal") {
-            const isWarning = DESTRUCTIVE.test(text);
+        line(text, minLevel = "normal", { isDestructive = false } = {}) {
             // The levels are "quiet", "normal" and "debug". `minLevel` is the least verbose level that shows the line.
             const isTooVerbose = LEVELS.indexOf(minLevel) > LEVELS.indexOf(level);
-            if (isTooVerbose && !isWarning) return;
+            if (isTooVerbose && !isDestructive) return;
             // Use "info" for lines that must not be overwritten: every line of a debug log, and lines that are shown
             // even at the level "quiet", such as the result of an operation.
             const severityUnlessWarning = minLevel === "quiet" || level === "debug" ? "info" : defaultSeverity;
-            const severity = isWarning ? "warning" : severityUnlessWarning;
+            const severity = isDestructive ? "warning" : severityUnlessWarning;
             const message = printable(severity === "status" ? text : withName(text));
             send({ urn, severity, message }, () => fallbackLog.line(text, minLevel));
         },

@@ -4,13 +4,18 @@ import { printable } from "./text";
 /** The environment variable that sets the log level. Pulumi passes its environment on to the provider process. */
 export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
+export interface LineOptions {
+    /** The line announces that a host is erased or rebooted. Pulumi's display shows it as a warning, at every level. */
+    readonly isDestructive?: boolean;
+}
+
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
     /**
      * `minLevel`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is
      * always shown.
      */
-    line(text: string, minLevel?: LogLevel): void;
+    line(text: string, minLevel?: LogLevel, options?: LineOptions): void;
     /** Shown at every level. `stage` is the title of the step that ended with this warning, if any. */
     warn(text: string, stage?: string): void;
     /** Shows the current activity on the resource's row in Pulumi's display. Absent for plain text output. */

@@ -10,7 +10,7 @@
  * - A group `isWholeCluster` if it is a control plane whose `cluster` input lists no controllers outside the group.
  */
 import { rowLog } from "../basics/diagnostics";
-import { type Log, prefixedLog } from "../basics/log";
+import { type LineOptions, type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
 import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
@@ -242,7 +242,8 @@ export class HostListReview {
         const removal = `${formatDepartures(departures)} will be ${describeRemoval(kind === "worker" ? kind : undefined)}${isUnprotected ? UNPROTECTED_NOTE : ""}`;
         const isWholeGroupRemoved =
             isComponent === true && departures.length === hosts.length && (currentGroup?.hosts.length ?? 0) === 0;
-        if (departures.length > 0 && !isWholeGroupRemoved) this.logOnce(storedGroup, `no longer listed: ${removal}`);
+        if (departures.length > 0 && !isWholeGroupRemoved)
+            this.logOnce(storedGroup, `no longer listed: ${removal}`, { isDestructive: true });
         if (departures.length > 0 && isWholeGroupRemoved) {
             const groupLabel = kind === "worker" ? `pool (${formatCount(hosts.length, "worker")})` : "control plane";
             const destroyNote =
@@ -269,8 +270,8 @@ export class HostListReview {
     }
 
     /** The level "quiet" shows the line at every log level. */
-    private logOnce(group: DeclaredGroup, line: string): void {
-        if (this.markReportedIfNew(group.prefix + line)) logOf(group).line(line, "quiet");
+    private logOnce(group: DeclaredGroup, line: string, options?: LineOptions): void {
+        if (this.markReportedIfNew(group.prefix + line)) logOf(group).line(line, "quiet", options);
     }
 
     private warnOnce(group: DeclaredGroup, warning: string): void {

@@ -163,7 +163,7 @@ class ChangeReview {
         // Without an intent, `check` has not run. That happens in a cascade, which passes unknown values, and in a
         // refresh, which does not.
         const isCascade = this.intentOf(news) === undefined;
-        if (isCascade && !containsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
+        if (isCascade && !containsUnknown(news)) return (_line, _result, reason) => ({ text: `drift: ${reason}` });
         if (hasNewerSchema(old)) return undefined;
         return (line, result) => {
             if (result.replaces.length === 0) {
@@ -172,16 +172,18 @@ class ChangeReview {
                 const { text, impact } = this.announce(old, news);
                 this.run.outputs.announced.set(old.token, impact);
                 if (old.status === "degraded") this.run.outputs.announcedRepairs.add(old.token);
-                return `${line}. Effect: ${text}`;
+                return { text: `${line}. Effect: ${text}`, isDestructive: impact === "reboot" || impact === "erase" };
             }
-            if (isCascade) {
-                const effect = effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER));
-                return `leaves ahead of a resource that it depends on. Effect: ${effect}`;
-            }
-            const order = this.orderOf(news, result);
-            const voters = this.maxVoterCount(old, news);
+            const order = isCascade ? CASCADE_ORDER : this.orderOf(news, result);
             const oldHostOutcome = this.describeUnerasedHost(old, news, order);
-            return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters, oldHostOutcome })}`;
+            const isDestructive = oldHostOutcome === undefined;
+            if (isCascade) {
+                const effect = effectOfCascade(old, oldHostOutcome);
+                return { text: `leaves ahead of a resource that it depends on. Effect: ${effect}`, isDestructive };
+            }
+            const voters = this.maxVoterCount(old, news);
+            const effect = effectOfReplacement(old, news, { ...order, voters, oldHostOutcome });
+            return { text: `${line}. Effect: ${effect}`, isDestructive };
         };
     }
 

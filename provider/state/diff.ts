@@ -11,7 +11,7 @@ import { summarizeDrift } from "../model/drift-sentences";
 import { areFlagsEquivalent } from "../model/machine/flags";
 import { nodeKindOf } from "../model/inputs";
 import { HIDDEN_INPUTS } from "../model/program/hidden-inputs";
-import { type Log, silentLog } from "../basics/log";
+import { type LineOptions, type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type ChangeEffect, NODE_FIELDS } from "../inputs/schema";
@@ -38,8 +38,12 @@ export interface DiffWithReason extends DiffResult {
     readonly reason: string | undefined;
 }
 
-/** Returns the final text of the log line that announces a change, or undefined to log nothing. */
-export type ExplainChange = (line: string, result: DiffResult, reason: string) => string | undefined;
+export interface ChangeLine extends LineOptions {
+    readonly text: string;
+}
+
+/** Returns the final form of the log line that announces a change, or undefined to log nothing. */
+export type ExplainChange = (line: string, result: DiffResult, reason: string) => ChangeLine | undefined;
 
 const NO_CHANGES: DiffResult = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: false };
@@ -55,14 +59,14 @@ export function diff(
     olds: RawObject,
     news: RawObject,
     log?: Log,
-    explain: ExplainChange = (line) => line,
+    explain: ExplainChange = (text) => ({ text }),
     revision?: WorkerSettingsRevision,
 ): DiffResult {
     try {
         const { reason, ...result } = computeDiff(olds, news, revision);
         const verb = result.replaces.length > 0 ? "replaced" : "updated";
         const line = reason === undefined ? undefined : explain(`will be ${verb}: ${reason}`, result, reason);
-        if (line !== undefined) (log ?? createResourceLog(news)).line(line);
+        if (line !== undefined) (log ?? createResourceLog(news)).line(line.text, "normal", line);
         return result;
     } catch {
         // Fall back to an update, which checks everything again and can report what is wrong with the state.

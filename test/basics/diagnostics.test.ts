@@ -33,6 +33,14 @@ describe("a resource's row", () => {
         );
     });
 
+    it("shows a destructive change as a warning, whatever its words", () => {
+        const sent = sentBy("info", (log) => {
+            log.line("will be replaced", "normal", { isDestructive: true });
+            log.line("a hook printed ERASED");
+        });
+        assert.deepEqual(sent, ["warning w1: will be replaced", "info w1: a hook printed ERASED"]);
+    });
+
     it("starts with the resource's name in a preview", () => {
         assert.deepEqual(
             sentBy("info", (log) => log.warn("it would be refused")),
