@@ -9,9 +9,8 @@
  * - `waitForKubelet`: a controller's kubelet runs, although its Node may still be NotReady.
  * - `waitForNode`: the Node is Ready and runs pods.
  *
- * Progress is recorded in the "marker", pulumi-mke's state file on the host, so that an interrupted run can resume.
- * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped. `step(f, x)` stands for the
- * call `f(operation, x)`.
+ * Progress is recorded in the marker, so that an interrupted run can resume. Each `pipeline` returns a list of steps,
+ * in which `false` and `undefined` are skipped. `step(f, x)` stands for the call `f(operation, x)`.
  */
 import { CommandError, ConnectionError, type MkeError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
