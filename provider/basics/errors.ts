@@ -165,11 +165,16 @@ export class MissingCredentialsError extends ConnectionError {}
 export class TunnelError extends ConnectionError {}
 
 const TUNNEL_ADVICE =
-    'Set `connection.tunnel: "command"`, also in `cluster.connection` if you set that, to connect through a command on the host instead (CLI: `--tunnel command`).';
+    'Set `connection.tunnel: "command"` on every node, also in `cluster.connection` if you set that, to connect through a command on the host instead (CLI: `--tunnel command`).';
 
-export const ALLOW_FORWARDING_ADVICE =
+const ALLOW_FORWARDING_ADVICE =
     "To allow forwarding, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user in sshd_config and its included files, and reload sshd. " +
     "The key in authorized_keys must not have `restrict`, `no-port-forwarding` or `permitopen`.";
+
+export const BASTION_FORWARDING_ADVICE: Advice = [
+    "A bastion host needs port forwarding, even with `connection.tunnel`.",
+    ALLOW_FORWARDING_ADVICE,
+];
 
 /** Unlike other connection errors, this is a finding about the host, which does respond. */
 export class ForwardingForbiddenError extends ConnectionError {

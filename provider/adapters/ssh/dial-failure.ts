@@ -1,9 +1,16 @@
-import { ConnectionError, type ErrorDetails, InputError, MkeError } from "../../basics/errors";
+import {
+    BASTION_FORWARDING_ADVICE,
+    ConnectionError,
+    type ErrorDetails,
+    InputError,
+    MkeError,
+} from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { AGENT_LABEL, type Credentials, KEY_VARIABLE, type ResolvedSettings } from "./credentials";
 import { LateKeyError } from "./late-authorized-key";
 import { AlgorithmOffers } from "./algorithm-offers";
 import { ProxyError } from "./openssh/proxy";
+import { configError } from "./openssh/tool";
 import { InteractivePrompts } from "./interactive-prompts";
 
 /** sshd's message when it disconnects at `MaxAuthTries` (default 6), before the client has tried every method. */
@@ -42,8 +49,14 @@ export class DialFailureDiagnoser {
     readonly captureBanner = (chunk: Buffer): void => void (this.banner = chunk.toString("latin1"));
 
     /** Translates an ssh2 error. */
-    translateError(cause: Error & { level?: string; code?: string }): MkeError {
+    translateError(cause: Error & { level?: string; code?: string; syscall?: string }): MkeError {
         if (cause instanceof ProxyError) return this.proxyError(cause);
+        if (cause.syscall === "bind")
+            return configError(
+                this.host,
+                cause.message,
+                "Set BindAddress to an address of the machine that runs Pulumi.",
+            );
         const isAuthFailure = cause.level === "client-authentication" || TOO_MANY_FAILURES.test(cause.message);
         if (isAuthFailure) return this.authenticationError(cause);
         const mismatch = this.offers.describeMismatch(cause.message);
@@ -107,7 +120,9 @@ export class DialFailureDiagnoser {
     private proxyError({ message: what, kind }: ProxyError): MkeError {
         const advice = `Check that \`ssh ${this.host}\` works without a prompt, with the same configuration, on the machine that runs Pulumi.`;
         if (kind === "not-started") return new InputError({ stage: "connecting", host: this.host, what, advice });
-        return this.connectionError(what, { advice, retryable: kind === "exited" });
+        // Still retried, because an old sshd gives the same reason for a name that it cannot resolve yet.
+        const forwardingAdvice = what.includes("administratively prohibited") ? BASTION_FORWARDING_ADVICE : undefined;
+        return this.connectionError(what, { advice: [advice, forwardingAdvice], retryable: kind === "exited" });
     }
 
     /** The host has responded, and has rejected every credential. */

@@ -1,6 +1,11 @@
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { ALLOW_FORWARDING_ADVICE, ConnectionError, ForwardingForbiddenError, type MkeError } from "../../basics/errors";
+import {
+    BASTION_FORWARDING_ADVICE,
+    ConnectionError,
+    ForwardingForbiddenError,
+    type MkeError,
+} from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
 import { retrying } from "../../basics/retry";
 import type { ProxyConnection } from "../../model/inputs";
@@ -214,8 +219,7 @@ export class SshPool {
 
 function throwBastionError(error: unknown): never {
     if (!(error instanceof ForwardingForbiddenError)) throw error;
-    const advice = ["A bastion host needs port forwarding, even with `connection.tunnel`.", ALLOW_FORWARDING_ADVICE];
-    throw new ForwardingForbiddenError({ ...error.details, advice });
+    throw new ForwardingForbiddenError({ ...error.details, advice: BASTION_FORWARDING_ADVICE });
 }
 
 /** Hashed, so that the map's keys contain no credentials. */

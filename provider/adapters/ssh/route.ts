@@ -51,6 +51,7 @@ export async function resolveRoute(
             credentials: resolveCredentials(sshSettings, host),
             certificateSources: {
                 files: [],
+                usesOpenSsh: false,
                 agentSocket: connection.agentSocketPath ?? (process.env["SSH_AUTH_SOCK"] || undefined),
             },
             openStream: openViaBastion,

@@ -6,11 +6,14 @@ import type { MkeError } from "../../basics/errors";
 export const USE_CLIENT_ADVICE =
     "The built-in SSH client supports no certificates. Set `connection.openSsh: { client: true }`, also in `cluster.connection` if you set that, to log in with the local `ssh` (CLI: `--ssh-client`).";
 export const WITHOUT_CERTIFICATE = "To connect without the certificate:";
+const NEW_TO_OPENSSH_ADVICE =
+    "That needs `ProxyJump` in place of `connection.proxy`, if you use a bastion, and its default user is your local one.";
 
 export interface CertificateSources {
     /** The paths at which `ssh` would look for a certificate. */
     readonly files: readonly string[];
     readonly agentSocket: string | undefined;
+    readonly usesOpenSsh: boolean;
 }
 
 /** SSH_AGENTC_REQUEST_IDENTITIES, after its length in four bytes. */
@@ -21,7 +24,7 @@ const AGENT_TIMEOUT_MS = 1000;
 
 /** Returns the error itself if there is no certificate. */
 export async function adviseOnCertificate(error: MkeError, sources: CertificateSources): Promise<MkeError> {
-    const { files, agentSocket } = sources;
+    const { files, agentSocket, usesOpenSsh } = sources;
     let source = files.find((path) => existsSync(path));
     if (source === undefined && agentSocket !== undefined && (await hasCertificate(agentSocket)))
         source = "the SSH agent";
@@ -29,7 +32,7 @@ export async function adviseOnCertificate(error: MkeError, sources: CertificateS
     const { output = "", advice } = error.details;
     return error.withDetails({
         output: `${output}\nthe certificate in ${source} was not used`,
-        advice: [USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE, advice],
+        advice: [USE_CLIENT_ADVICE, usesOpenSsh ? undefined : NEW_TO_OPENSSH_ADVICE, WITHOUT_CERTIFICATE, advice],
         isHardened: true,
     });
 }

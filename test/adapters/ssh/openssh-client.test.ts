@@ -142,6 +142,25 @@ describe("connection.openSsh.client with a real sshd", () => {
             await logIn([], { agentSocketPath: agent.socket, privateKey: newSshKey() });
         });
 
+        it("is not needed for connection.privateKey, which precedes the configured keys in the agent", async () => {
+            const strict = await TestSshd.start({ config: ["MaxAuthTries 1"] });
+            const agent = await TestAgent.start();
+            cleanups.push(
+                () => strict.stop(),
+                () => agent.stop(),
+            );
+            execFileSync("ssh-add", ["-q", config.file("other", newSshKey())], {
+                env: { ...process.env, SSH_AUTH_SOCK: agent.socket },
+            });
+            for (const name of ["key", "key-cert.pub"]) rmSync(config.path(name));
+            const lines = [`IdentityAgent ${agent.socket}`, `IdentityFile ${config.path("other")}`];
+            await assert.rejects(logIn(lines, { port: strict.port }), {
+                ...RESPONSE,
+                message: /Too many authentication failures[^]*IdentitiesOnly/,
+            });
+            await logIn(lines, { port: strict.port, privateKey: strict.key() });
+        });
+
         it("works for an encrypted IdentityFile only with the passphrase from the environment", async () => {
             keygen("-p", "-a", "1", "-P", "", "-N", "open sesame", "-f", config.path("key"));
             const askPass = config.file("ask", `#!/bin/sh\ntouch ${config.path("asked")}\n`);
@@ -279,9 +298,37 @@ describe("connection.openSsh.client with a real sshd", () => {
         await assert.rejects(logIn(["Ciphers 3des-cbc"]), { ...RESPONSE, message });
     });
 
+    it("counts a host key that is too short, and a jump host at MaxAuthTries, as a response", async () => {
+        await assert.rejects(logIn(["RequiredRSASize 4096", "HostKeyAlgorithms rsa-sha2-512"]), {
+            ...RESPONSE,
+            message: /Bad server host key/,
+        });
+        const jump = await TestSshd.start({ config: ["MaxAuthTries 1"] });
+        cleanups.push(() => jump.stop());
+        await assert.rejects(logIn(["StrictHostKeyChecking no", "Host node", `ProxyJump jump:${jump.port}`]), {
+            ...RESPONSE,
+            message: /ProxyJump.*Too many authentication failures/,
+        });
+    });
+
+    it("says that a jump host needs port forwarding", async () => {
+        const jump = await TestSshd.start({ config: ["DisableForwarding yes"] });
+        cleanups.push(() => jump.stop());
+        const lines = ["StrictHostKeyChecking no", `IdentityFile ${config.file("jump", jump.key())}`];
+        await assert.rejects(logIn([...lines, "Host node", `ProxyJump jump:${jump.port}`], { tunnel: "command" }), {
+            message: /needs port forwarding, even with `connection.tunnel`.*DisableForwarding no/,
+        });
+    });
+
+    it("binds to a local name, and ignores the binding if a proxy connects", async () => {
+        await logIn(["BindAddress localhost", "AddressFamily inet"]);
+        await logIn(["BindInterface absent0", `ProxyCommand ${config.relay} %h %p`]);
+    });
+
     it("reports a local fault as an input error, even if the host is silent too", async () => {
         for (const [line, message] of [
             [`ProxyCommand ${config.path("absent")}`, /exited \(127\)/],
+            ["BindAddress 192.0.2.1", /EADDRNOTAVAIL[^]*BindAddress/],
             ["Prot 22", /Bad configuration option: prot/],
             ["KnownHostsCommand /bin/false", /KnownHostsCommand failed/],
             [`RevokedHostKeys ${config.path("absent")}`, /revoked keys file/],

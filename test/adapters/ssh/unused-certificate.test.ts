@@ -6,6 +6,7 @@ import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { findHardenedHostError } from "../../../provider/basics/errors";
 import { pulumiMke } from "../../cli/command";
 import { skipWithout } from "../../world/support/prerequisites";
+import { TestAgent } from "../../world/support/ssh-agent";
 import { TestSshConfig } from "../../world/support/ssh-config";
 import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
@@ -16,7 +17,7 @@ describe("a host that accepts only user certificates", () => {
     let sshd: TestSshd;
 
     before(async function () {
-        skipWithout(this, ...SSHD_PREREQUISITES);
+        skipWithout(this, ...SSHD_PREREQUISITES, "ssh-agent");
         config = new TestSshConfig();
         for (const name of ["ca", "named", "apart", "plain"])
             keygen("-t", "ed25519", "-N", "", "-f", config.path(name));
@@ -61,6 +62,34 @@ describe("a host that accepts only user certificates", () => {
         const { stdout } = await pulumiMke(["inspect", file]);
         assert.equal(stdout.split("--ssh-client").length - 1, 1);
     });
+
+    it("names what else changes for a connection without openSsh", async () => {
+        const agent = await TestAgent.start();
+        try {
+            execFileSync("ssh-add", ["-q", config.path("named")], {
+                env: { ...process.env, SSH_AUTH_SOCK: agent.socket },
+            });
+            const proxy = { ...sshd.connection(), host: "127.0.0.1" };
+            const connection = {
+                port: sshd.port,
+                agentSocketPath: agent.socket,
+                dialErrorLimit: 0,
+                perDialTimeout: 30,
+                proxy,
+            };
+            await assert.rejects(
+                pool.endpoint("127.0.0.1", connection).user(soon()),
+                /`ProxyJump` in place of `connection.proxy`/,
+            );
+        } finally {
+            agent.stop();
+        }
+    });
+
+    it("does not fail for a CertificateFile that the built-in client cannot expand", () =>
+        assert.doesNotReject(
+            logIn([`IdentityFile ${config.file("authorized", sshd.key())}`, "CertificateFile /100%.pub"], false),
+        ));
 
     it("does not mention certificates if there is none", async () => {
         await assert.rejects(logIn([`IdentityFile ${config.path("plain")}`], false), (error: Error) => {

@@ -34,8 +34,15 @@ export function certificateSourcesOf(config: HostConfig, agentSocketPath: string
         ...config.certificateFiles,
         ...config.identityFiles.map((path) => `${path.replace(/(-cert)?\.pub$/, "")}-cert.pub`),
     ];
-    const files = paths.map((path) => expandTokens(expandHome(path), config, "path"));
-    return { files, agentSocket: agentSocketPath ?? agentSocket(config) };
+    const files = paths.flatMap((path) => {
+        try {
+            return expandTokens(expandHome(path), config, "path");
+        } catch {
+            // The files only explain a failed login, so an unknown token must not cause one.
+            return [];
+        }
+    });
+    return { files, agentSocket: agentSocketPath ?? agentSocket(config), usesOpenSsh: true };
 }
 
 async function readKeyFile(path: string): Promise<KeyParseResult> {

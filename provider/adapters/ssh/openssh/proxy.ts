@@ -25,7 +25,7 @@ const jumpLogins = new NamedQueues();
 
 /** Exit codes of a shell that cannot execute or find a command. */
 const NOT_EXECUTABLE = [126, 127];
-const LOGIN_REJECTED = /Host key verification failed|Permission denied \(/;
+const LOGIN_REJECTED = /Host key verification failed|Permission denied \(|Too many authentication failures/;
 
 /** The proxy process ended. The message never includes its command line, which may contain credentials. */
 export class ProxyError extends Error {

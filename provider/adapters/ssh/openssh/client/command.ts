@@ -76,10 +76,13 @@ function conditionalOverrides({ getValue, proxyCommand, proxyJump }: HostConfig)
     ];
 }
 
-/** With IdentitiesOnly, `ssh` uses an agent's key only if an IdentityFile has its public half. */
+/**
+ * `ssh` prefers an agent's key if an IdentityFile has its public half, and with IdentitiesOnly it uses no other. So the
+ * provider's keys get such files, and are tried before the user's keys have used up the server's MaxAuthTries.
+ */
 function prepareIdentities(directory: string, { keys, config }: MasterSettings): string[] {
     const agent = "IdentityAgent=SSH_AUTH_SOCK";
-    if (!config.identitiesOnly || keys.length === 0) return [agent];
+    if (keys.length === 0) return [agent];
     const publicKeyFiles = keys.map((key, index) => {
         const file = join(directory, `${index}.pub`);
         writeFileSync(file, `${key.type} ${key.getPublicSSH().toString("base64")}\n`);

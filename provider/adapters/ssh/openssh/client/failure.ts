@@ -23,7 +23,9 @@ const KEY_CONTRADICTED = /^Host key .*(has changed|revoked)|host key for .* (has
 const CONNECTION_ENDED =
     /kex_exchange_identification|banner exchange|Connection (closed|reset|to .* timed out)|Broken pipe/;
 const CERTIFICATE_NOTE = /^Certificate /;
-const CREDENTIAL_NOTE = /^(Load key|no such identity|sign_and_send_pubkey|Permissions \d+ for)|Permission denied \(/;
+const CREDENTIAL_NOTE =
+    /^(Load key|no such identity|sign_and_send_pubkey|Permissions \d+ for)|Permission denied \(|Too many authentication/;
+const UNUSABLE_HOST_KEY = /^Bad server host key/;
 
 /** A fault on the local machine, which must not make the host count as unreachable. */
 export function localFault(host: string, what: string): InputError {
@@ -46,6 +48,7 @@ export function explainFailure(failure: FailedLogin, policy: HostKeyPolicy, requ
     if (LOGIN_REJECTED.test(verdict)) {
         const advice =
             "Check connection.user and the keys, and that a certificate is still valid and names that user. " +
+            (verdict.includes("Too many") ? "If the agent has many keys, set `IdentitiesOnly yes`. " : "") +
             `\`ssh -v -o BatchMode=yes ${policy.config.alias}\` shows what is offered.`;
         return diagnoser.rejectedLoginError({ advice, output: notes(CREDENTIAL_NOTE) });
     }
@@ -55,6 +58,10 @@ export function explainFailure(failure: FailedLogin, policy: HostKeyPolicy, requ
         return untrustedKeyError(failure, policy, request, notes(CERTIFICATE_NOTE));
     const { kind, offer = "" } = NO_COMMON_ALGORITHM.exec(verdict)?.groups ?? {};
     if (kind !== undefined) return algorithmError(kind, offer, request);
+    if (UNUSABLE_HOST_KEY.test(verdict)) {
+        const advice = "Replace that host key, or lower RequiredRSASize in the local OpenSSH configuration.";
+        return diagnoser.connectionError(`\`ssh\` failed: ${verdict}`, { advice, retryable: false });
+    }
     if (socketError !== undefined) return diagnoser.translateError(socketError);
     if (CONNECTION_ENDED.test(verdict)) return diagnoser.closedError();
     // A host that has presented its key has responded, whatever `ssh` disliked afterwards.

@@ -1,7 +1,9 @@
 /** `connection.openSsh.client`: the local `ssh` logs in. Loaded only for connections that have this input. */
-import { isIPv6, type TcpNetConnectOpts } from "node:net";
+import { lookup } from "node:dns/promises";
+import { isIP, isIPv6, type TcpNetConnectOpts } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { Deadline } from "../../../../basics/deadline";
+import { messageOf } from "../../../../basics/errors";
 import { omitUndefined } from "../../../../basics/omit-undefined";
 import type { OpenSshSettings } from "../../../../model/inputs";
 import { type Credentials, PASSPHRASE_VARIABLE, readSuppliedKeys, type SshSettings } from "../../credentials";
@@ -51,7 +53,7 @@ export async function prepareClient(target: ClientTarget, deadline: Deadline): P
         credentials: { config: {}, methodNames, skipped: [] },
         // With a known host, dial.ts requests only the types of its plain keys.
         knownHost: mayTrustCertificate(masterSettings) ? undefined : knownHost,
-        socketOptions: socketOptions(config),
+        socketOptions: await socketOptions(config),
         startLogin: (request) => {
             const master = new Master(masterSettings, request);
             master.start();
@@ -65,11 +67,29 @@ export function proxyOptions(): ProxyOptions {
 }
 
 /** The settings that `ssh` would apply to a socket of its own. */
-function socketOptions(config: HostConfig): ClientRoute["socketOptions"] {
+async function socketOptions(config: HostConfig): Promise<ClientRoute["socketOptions"]> {
+    if (config.proxyCommand !== undefined || config.proxyJump !== undefined) return {};
     const family = { inet: 4, inet6: 6 }[config.getValue("addressfamily") ?? ""];
     const wantsIpv6 = family === 6 || isIPv6(config.hostName);
-    const localAddress = config.getValue("bindaddress") ?? interfaceAddress(config, wantsIpv6 ? "IPv6" : "IPv4");
-    return { noDelay: true, ...omitUndefined({ family, localAddress }) };
+    const localAddress =
+        (await bindAddress(config, wantsIpv6 ? 6 : 4)) ?? interfaceAddress(config, wantsIpv6 ? "IPv6" : "IPv4");
+    if (localAddress === undefined) return { noDelay: true, ...omitUndefined({ family }) };
+    return { noDelay: true, family: isIP(localAddress), localAddress };
+}
+
+/** BindAddress may be a name. */
+async function bindAddress({ alias, getValue }: HostConfig, family: 4 | 6): Promise<string | undefined> {
+    const name = getValue("bindaddress");
+    if (name === undefined || isIP(name) !== 0) return name;
+    try {
+        return (await lookup(name, family)).address;
+    } catch (error) {
+        throw configError(
+            alias,
+            `cannot resolve BindAddress: ${messageOf(error)}`,
+            "Correct the OpenSSH configuration.",
+        );
+    }
 }
 
 function interfaceAddress({ alias, getValue }: HostConfig, family: "IPv4" | "IPv6"): string | undefined {
