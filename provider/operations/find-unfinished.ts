@@ -15,7 +15,7 @@ import { findEffects, recordsOf } from "../effects";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../lock/running-update";
-import { includesDrift, otherDrift } from "../model/drift";
+import { driftOf, includesDrift, otherDrift } from "../model/drift";
 import { describeDrift } from "../model/drift-sentences";
 import type { ObservedOutputs } from "../model/outputs";
 import { parseUpgradeRecord } from "../model/versions/upgrade";
@@ -128,9 +128,13 @@ async function refreshNode(
     const isUnreachable = props.status === "unreachable";
     const isHarmless = effects.every(({ kind }) => kind !== "move" && kind !== "settings");
     if (isUnreachable && isHarmless && verdict === "unfinished") {
-        const what = `${describeDrift(INTERRUPTED_DRIFT)}, and its host is unreachable`;
+        // A failed refresh is no evidence of a dead host, which the user may be advised to remove.
+        const [problem, advice] = includesDrift(props.drift, driftOf("unchecked"))
+            ? ["the node could not be checked", "Run again once its host and a controller can be used."]
+            : ["its host is unreachable", unreachableHostAdvice(olds.host)];
+        const what = `${describeDrift(INTERRUPTED_DRIFT)}, and ${problem}`;
         const details = effects.map(({ drift }) => `; ${describeDrift(drift)}`).join("");
-        logOf(inputs).warn(`${what}${details}. ${unreachableHostAdvice(olds.host)}`);
+        logOf(inputs).warn(`${what}${details}. ${advice}`);
         return undefined;
     }
     const outs = isUnreachable ? olds : props;

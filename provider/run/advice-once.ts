@@ -2,6 +2,9 @@ import { ConnectionError, findHardenedHostError, flattenAdvice, type MkeError } 
 import { isFirstInRun } from "./once";
 import type { Run } from "./run";
 
+/** Without any advice, an error would get the general one: to run the command again. */
+const SEE_OTHER_ERROR = "Another error of this run says what to change.";
+
 /**
  * A hardened host fails every node that needs it, with the same advice. Returns the error itself the first time, and
  * afterwards only its cause and the rest of its advice. Errors are counted apart from the log, which may be hidden.
@@ -16,5 +19,6 @@ export function withAdviceOnce(run: Run, output: "log" | "error", error: MkeErro
         (text) => typeof text !== "string" || !sentences.some((sentence) => text.includes(sentence)),
     );
     const { stage, host, what } = cause.details;
-    return new ConnectionError({ stage, host, what, advice, retryable: false, cause });
+    const pointer = output === "error" ? SEE_OTHER_ERROR : undefined;
+    return new ConnectionError({ stage, host, what, advice: [pointer, advice], retryable: false, cause });
 }

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
-import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
+import { ConnectionError, findHardenedHostError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { withNextStep } from "../../basics/next-step";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
@@ -63,6 +63,8 @@ const ENGINE_HANG_ADVICE =
 const DROPPED_TIMEOUT_ADVICE = "Set that timeout on any node that remains in the program.";
 const STORED_TIMEOUT_ADVICE =
     "This command uses the stored timeout, so first store a higher one with `pulumi up`, with this node in the program.";
+const STORED_CONNECTION_ADVICE =
+    "This command uses the stored `connection`. After you change that input, run `pulumi up` without `--target` to store it.";
 
 type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
@@ -97,6 +99,8 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
         advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
     if (error.message.includes("raise `timeouts.") && run.program.resourceOf(state) === undefined)
         advice.push(run.program.checkedInputs().length > 0 ? DROPPED_TIMEOUT_ADVICE : STORED_TIMEOUT_ADVICE);
+    if (findHardenedHostError(error) !== undefined && run.program.checkedInputs().length === 0)
+        advice.push(STORED_CONNECTION_ADVICE);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
     return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(advice.join(" "));
 }

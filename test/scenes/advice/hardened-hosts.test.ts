@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RELAY_NAME } from "../../../provider/adapters/ssh/relay-command";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { harden, withTunnel } from "../../world/engine/hardened";
-import type { Scene, SceneStart } from "../../world/engine/scene";
+import { isEviction, type Scene, type SceneStart } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { withSetup } from "../../world/soak/setup";
 import { SWEPT_EDITS } from "../../world/soak/sweep/edits";
@@ -77,6 +77,35 @@ describeScenes("hosts that were hardened after their adoption", __filename, [
             assert.match(log, /run `pulumi up` without `--refresh`/);
             assert.doesNotMatch(log, /skipping controller/);
             await scene.up({ all: withTunnel(scene) });
+        },
+    },
+    {
+        title: "make a delete that sees no program name the command that stores the input",
+        start: PLAIN,
+        async play(scene) {
+            const edit = { pools: { pool: "w2" }, all: withTunnel(scene) };
+            harden(scene);
+            assert.match(await scene.destroy(), /stored `connection`.*`pulumi up`/);
+            assert.match(await scene.tryUp(edit, { targets: ["w1"] }), /`pulumi up` without `--target`/);
+            await scene.up(edit);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "are not called unreachable if the input is reverted along with an interrupted replacement",
+        start: PLAIN,
+        async play(scene) {
+            scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"] });
+            harden(scene);
+            scene.once(isEviction, scene.cancel);
+            await scene.tryUp({ pools: { pool: "w3 w2" }, all: withTunnel(scene) });
+            const errors = await scene.tryUp();
+            assert.match(errors, /"command"` on every node/);
+            assert.doesNotMatch(errors, /Run the command again/);
+            assert.match(scene.warnings, /w1: .*did not complete/);
+            assert.doesNotMatch(scene.warnings, /unreachable/i);
+            await scene.up({ all: withTunnel(scene) });
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3", "w1", "w2"]);
         },
     },
     {
