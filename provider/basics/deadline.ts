@@ -2,9 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
-import { type Advice, LockError, messageOf, TimeoutError } from "./errors";
+import { type Advice, LockError, messageOf, MkeError, reasonOf, TimeoutError } from "./errors";
 import { withoutWaiting } from "./retry-scope";
-import { firstLine } from "./text";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
 export class Deadline {
@@ -74,6 +73,8 @@ export interface WaitOptions<T> {
      */
     readonly poll: () => Promise<PollResult<T>>;
     readonly advice?: Advice;
+    /** See `ErrorDetails`. */
+    readonly timeoutsToRaise?: readonly string[];
     /** Section of `docs/runbook.md`, for the error. */
     readonly topic?: Topic;
     /**
@@ -160,19 +161,19 @@ export function throttled(
 interface LastSeen {
     readonly status?: string;
     readonly topic?: Topic | undefined;
-    readonly failure?: string;
+    readonly failure?: unknown;
 }
 
 function describeLastSeen({ status, failure }: LastSeen): string {
-    if (status === undefined) return failure ?? "";
-    return failure === undefined ? status : `${status}; then a check failed: ${firstLine(failure)}`;
+    if (failure === undefined) return status ?? "";
+    return status === undefined ? messageOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
 }
 
-async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: string }> {
+async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: unknown }> {
     try {
         return await poll();
     } catch (error) {
-        if (isRetryable(error)) return { failed: messageOf(error) };
+        if (isRetryable(error)) return { failed: error };
         throw error;
     }
 }
@@ -181,9 +182,20 @@ function isRetryable(error: unknown): boolean {
     return (error as { retryable?: unknown } | null)?.retryable === true && !(error instanceof LockError);
 }
 
-function waitTimeoutError<T>({ stage, host, advice, topic }: WaitOptions<T>, lastSeen: LastSeen): TimeoutError {
+function waitTimeoutError<T>(options: WaitOptions<T>, lastSeen: LastSeen): TimeoutError {
+    const { stage, host, advice, topic = lastSeen.topic, timeoutsToRaise = [] } = options;
+    const { status, failure } = lastSeen;
+    // Without a status, `what` quotes the whole failure, including its advice.
+    const quoted = status === undefined && failure instanceof MkeError ? failure.details.timeoutsToRaise : undefined;
     const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen)}`;
-    return new TimeoutError({ stage, host, what, advice, topic: topic ?? lastSeen.topic });
+    return new TimeoutError({
+        stage,
+        host,
+        what,
+        advice,
+        topic,
+        timeoutsToRaise: timeoutsToRaise.concat(quoted ?? []),
+    });
 }
 
 const TIMER_SLACK_MS = 2;

@@ -59,6 +59,8 @@ export interface ErrorDetails {
     readonly output?: string | undefined;
     /** What the reader should do now. */
     readonly advice?: Advice;
+    /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
+    readonly timeoutsToRaise?: readonly string[] | undefined;
     /** The section of `docs/runbook.md` that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;

@@ -18,5 +18,10 @@ export function withTimeoutInputAdvice(error: MkeError, input: string): MkeError
     // An input without a dot, such as `timeout`, counts as mentioned only in backticks, because library messages use
     // that word too.
     const mention = input.includes(".") ? input : `\`${input}\``;
-    return error.message.includes(mention) ? error : error.withAddedAdvice(`To allow more time, raise \`${input}\`.`);
+    if (error.message.includes(mention)) return error;
+    const { advice, timeoutsToRaise = [] } = error.details;
+    return error.withDetails({
+        advice: [advice, `To allow more time, raise \`${input}\`.`],
+        timeoutsToRaise: [...timeoutsToRaise, input],
+    });
 }

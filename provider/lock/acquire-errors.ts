@@ -110,6 +110,7 @@ export function lockHeldError(
         advice: isStale
             ? `If that operation is definitely no longer running, set \`lock.adoptStale: true\` and run again, or ${deleteCommand}.`
             : `Wait for that operation, or raise \`timeouts.lock\`. Only if it is definitely no longer running: ${deleteCommand}.`,
+        timeoutsToRaise: isStale ? [] : [TIMEOUT_INPUT],
         topic: "lock-held",
     });
 }

@@ -80,6 +80,7 @@ const requireCriOrRollBack = action(
                 `Search the journal of k0s${operation.kind} for \`failed to load plugin\` or \`containerd:\`, then correct or revert \`files\`.`,
                 failure.status === "unreachable" ? "If containerd is only slow, raise `timeouts.connect`." : undefined,
             ],
+            timeoutsToRaise: failure.status === "unreachable" ? ["timeouts.connect"] : [],
             topic: "configuration-files",
         });
     },

@@ -183,10 +183,10 @@ export interface DialLimit {
 }
 
 /** Advice for a host that is unreachable by SSH. */
-export function unreachableAdvice({ port, input }: DialLimit): string {
+export function unreachableAdvice({ port, input }: DialLimit): Pick<ErrorDetails, "advice" | "timeoutsToRaise"> {
     const raiseLimit = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
-    return (
+    const advice =
         `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +
-        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${raiseLimit}`
-    );
+        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${raiseLimit}`;
+    return { advice, timeoutsToRaise: input === undefined ? [] : [input] };
 }

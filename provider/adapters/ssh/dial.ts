@@ -320,5 +320,10 @@ function retriesExhaustedError(error: MkeError, attempts: number, limit: DialLim
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;
     const refused = error instanceof ConnectionError && error.refused;
-    return new ConnectionError({ ...details, what, advice: details.advice ?? unreachableAdvice(limit), refused });
+    return new ConnectionError({
+        ...details,
+        what,
+        ...(details.advice === undefined && unreachableAdvice(limit)),
+        refused,
+    });
 }

@@ -200,7 +200,7 @@ export class SharedConnections {
             stage: "connecting",
             host: this.access.host,
             what: `timed out connecting to port ${port}${input === undefined ? "" : ` (${input})`}: ${reason}`,
-            advice: unreachableAdvice({ port, input }),
+            ...unreachableAdvice({ port, input }),
         });
     }
 }

@@ -97,7 +97,8 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     const advice: string[] = [];
     if (hasChanged && progress.isBackInService !== true)
         advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
-    if (error.message.includes("raise `timeouts.") && run.program.resourceOf(state) === undefined)
+    const advisesLongerTimeout = error.details.timeoutsToRaise?.some((input) => input.startsWith("timeouts.")) === true;
+    if (advisesLongerTimeout && run.program.resourceOf(state) === undefined)
         advice.push(run.program.checkedInputs().length > 0 ? DROPPED_TIMEOUT_ADVICE : STORED_TIMEOUT_ADVICE);
     if (findHardenedHostError(error) !== undefined && run.program.checkedInputs().length === 0)
         advice.push(STORED_CONNECTION_ADVICE);

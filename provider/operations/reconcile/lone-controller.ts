@@ -38,7 +38,7 @@ export async function recoverLoneController<T>(
         const refusal = new RefusedError({
             ...error.details,
             what: `${error.details.what}; it is not started: ${plan.what}`,
-            advice: plan.advice ?? error.details.advice,
+            ...(plan.advice !== undefined && { advice: plan.advice, timeoutsToRaise: [] }),
             ...omitUndefined({ topic: plan.topic }),
         });
         if (abandon === undefined || !mayResetWithoutStart(node.inputs, plan)) throw refusal;

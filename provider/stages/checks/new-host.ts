@@ -48,6 +48,7 @@ export async function requireSettledSuccessor(successor: HostOperation): Promise
         host: inputs.host,
         what: `cloud-init is still running on ${nodeName} and may reboot it, so no other controller is removed yet`,
         advice: adviseOnCloudInit(inputs, acceptedDegradedNodes),
+        timeoutsToRaise: ["timeouts.connect"],
     });
 }
 

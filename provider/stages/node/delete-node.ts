@@ -28,6 +28,7 @@ export const deleteNode = loggedStage(
             advice:
                 "Check the controller that owns the finalizer, or raise `timeouts.leave`. If that controller no longer exists, run " +
                 `\`kubectl patch node ${name} --type=merge -p '{"metadata":{"finalizers":null}}'\`. Then repeat the Pulumi command to finish the removal.`,
+            timeoutsToRaise: ["timeouts.leave"],
             poll: async () => {
                 const current = await kube.node(name);
                 if (current?.uid !== uid || current.finalizers === undefined) return { done: name };

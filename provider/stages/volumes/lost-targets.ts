@@ -23,6 +23,7 @@ export async function blameLostTargets(operation: Operation, error: MkeError): P
         ...error.details,
         what: `it stays in the cluster, because ${cause}; ${error.details.what}`,
         advice: adviceFor(operation, found),
+        timeoutsToRaise: [],
         topic: "workloads",
     });
 }
