@@ -59,6 +59,14 @@ export class KnownOutputs {
             .find(({ outs }) => outs.clusterId === clusterId && outs.memberId === memberId)?.outs;
     }
 
+    /** The controllers that this run has added to the cluster. */
+    listNewControllers(clusterId: string): NodeOutputs[] {
+        return [...this.byName.values()]
+            .flatMap((machines) => [...machines.values()])
+            .flatMap(({ outs, wasStored }) => (wasStored ? [] : outs))
+            .filter((outs) => outs.clusterId === clusterId && outs.role !== "worker" && outs.status !== "joining");
+    }
+
     /** The entry with the Node's machine ID or, failing that, the latest one that may be on the Node's machine. */
     private findEntry(clusterId: string, { name, machineId }: NodeName): KnownEntry | undefined {
         const entries = [...(this.byName.get(keyOf(clusterId, name))?.values() ?? [])].reverse();

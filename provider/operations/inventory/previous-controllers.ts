@@ -20,7 +20,8 @@ export async function readPreviousControllers(
     clusterId: string | undefined,
 ): Promise<PreviousControllers> {
     const stored = await readStoredNodes(run, inputs.owner);
-    if ("unreadable" in stored) return { candidates: [], stack: "unknown" };
+    const successors = clusterId === undefined ? [] : listSuccessors(run, clusterId);
+    if ("unreadable" in stored) return { candidates: successors, stack: "unknown" };
     const declared = declaredOf(run);
     const isComponentController = inputs.role !== "worker" && run.program.lifecycleOf(inputs).component !== undefined;
     const lists = { stored: stored.nodes, declared, inventory: takeInventory(declared, stored.nodes) };
@@ -40,9 +41,20 @@ export async function readPreviousControllers(
             ...controllers.flatMap((controller) => addressOf(controller, connection) ?? []),
             ...revealed,
             ...hidden.flatMap((node) => peerAddressOf(node, connection) ?? []),
+            ...successors,
         ],
         stack: hidden.length > 0 && revealed.length === 0 ? "has-secret-hosts" : stack,
     };
+}
+
+/** A dropped node lists only the old controllers, which may reject its stored credentials. These have current ones. */
+function listSuccessors({ outputs }: Run, clusterId: string): ControllerAddress[] {
+    return outputs
+        .listNewControllers(clusterId)
+        .map(({ host, connection, hostKey }) => ({
+            host,
+            connection: { ...omitUndefined({ hostKey }), ...connection },
+        }));
 }
 
 /** The peer address is never encrypted. It may be private, and so lead to another machine: that requires a pinned key. */

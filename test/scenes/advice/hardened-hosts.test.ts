@@ -109,6 +109,16 @@ describeScenes("hosts that were hardened after their adoption", __filename, [
         },
     },
     {
+        title: "are all replaced in one run although they reject the stored credentials",
+        start: PLAIN,
+        async play(scene) {
+            harden(scene);
+            scene.sim.rotateKey();
+            await scene.up({ cp: "c4 c5 c6", pools: { pool: "w3" }, all: withTunnel(scene) });
+            assert.equal(scene.erased.sort().join(" "), "c1 c2 c3 w1 w2");
+        },
+    },
+    {
         title: "are replaced by `up --refresh` in the commit that sets the input, and a volume moves off them",
         start: { ...PLAIN, all: { drain: { rules: [{ volumes: "move" }] } } },
         async play(scene) {
