@@ -67,9 +67,7 @@ describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
         await sleep(20_000);
         await waitForStableNodes(c1);
         const restart = async (): Promise<void> => {
-            await eventually(40, () =>
-                Promise.resolve(assert.match(lab().output, /k0s does not respond, but Node w1/)),
-            );
+            await eventually(40, async () => assert.match(lab().output, /k0s does not respond, but Node w1/));
             await sleep(5000);
             await runOn(w1, "systemctl start k0sworker");
         };
