@@ -28,6 +28,8 @@ export interface RemovedController {
     readonly etcdClusterId: string;
     /** Absent if the machine was unreachable or has no ID, and in records of earlier releases. */
     readonly machineId?: string;
+    /** Its member was unhealthy and its machine missing, or a restore has replaced it. Absent if that is not known. */
+    readonly wasDead?: true;
 }
 
 /** A joining controller, which may reuse the address of a removed one. */

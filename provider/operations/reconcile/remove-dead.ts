@@ -78,10 +78,7 @@ export async function replacesRemovedDeadNode(
     // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
     if (replaced.some(({ node }) => statusOf(node, cluster).livenessState === "dead")) return true;
     if (kind === "worker") return false;
-    // An annotation in the cluster lists the removed controllers. An entry has a machine ID only if the host responded
-    // during the removal, so an entry without the ID indicates a dead controller.
-    const latestRemoval = parseRemovedControllers(await kube.clusterAnnotations()).at(-1);
-    return latestRemoval !== undefined && latestRemoval.machineId === undefined;
+    return parseRemovedControllers(await kube.clusterAnnotations()).at(-1)?.wasDead === true;
 }
 
 function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {

@@ -29,6 +29,7 @@ export const recordRemovedController = stage(
         const removalRecord = {
             addresses: [...new Set([inputs.host, peerAddress, ...ownAddresses])],
             ...(machineId === "" ? {} : { machineId }),
+            ...(hostOperation === undefined && operation.isForDeadNode && { wasDead: true as const }),
             memberId: memberIdToHex(memberId),
             etcdClusterId: memberIdToHex(helperControllerFacts.etcdClusterId),
         };

@@ -103,6 +103,7 @@ async function resetClusterAnnotations(kube: Kube, plan: RestorePlan, etcdCluste
         // A placeholder that keeps the records distinct. The old controllers have no ID in the restored etcd cluster.
         memberId: String(index),
         etcdClusterId,
+        wasDead: true,
     }));
     await kube.annotateCluster({
         [CLUSTER_UPGRADE_ANNOTATION]: null,

@@ -21,10 +21,25 @@ const CHANGES = [
     { title: "has lost its machine ID", before: "a".repeat(32), after: "" },
 ];
 
-describeScenes(
-    "a host without a machine ID",
-    __filename,
-    CHANGES.map(({ title, before, after }): SceneCase => ({
+const REMOVALS = [true, false].map((isDead): SceneCase => ({
+    title: `a controller that was removed ${isDead ? "dead lets the" : "alive does not let the"} next join pass a dead worker`,
+    start: { ...START, cp: "c1 c2", role: "controller", all: { onUnreachable: "remove-from-cluster" } },
+    async play(scene) {
+        const host = scene.sim.getHost("c3");
+        host.machineId = "";
+        await scene.up({ cp: "c1 c2 c3" });
+        if (isDead) host.powerOff();
+        await scene.wait(600);
+        await scene.up();
+        scene.sim.getHost("w2").powerOff();
+        await scene.wait(120);
+        assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), isDead ? /^$/ : /Node w2 is NotReady/);
+    },
+}));
+
+describeScenes("a host without a machine ID", __filename, [
+    ...REMOVALS,
+    ...CHANGES.map(({ title, before, after }): SceneCase => ({
         title: `a worker that ${title} keeps its volume, and is drained and reset once that is gone`,
         start: START,
         async play(scene) {
@@ -41,4 +56,4 @@ describeScenes(
             assert.deepEqual([scene.erased, scene.node("w3"), web.minServing], [["w3"], undefined, 1]);
         },
     })),
-);
+]);
