@@ -154,7 +154,12 @@ export interface Peers {
     /** Whether SSH to such a worker was tried, and got no response. */
     isWorkerUnreachable(owner: string | undefined): Promise<boolean>;
     /** Connects to the host of an etcd member, even one that the program lacks. Undefined if that fails. */
-    openMember(member: Member): Promise<MemberHost | undefined>;
+    openMember(member: Member, options?: OpenOptions): Promise<MemberHost | undefined>;
+}
+
+export interface OpenOptions {
+    /** Waits for the host of a member that was healthy, as after any transient error. */
+    readonly waits?: boolean;
 }
 
 export interface MemberHost extends HostContext, Pick<Operation, "previousFiles"> {

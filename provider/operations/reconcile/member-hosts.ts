@@ -1,14 +1,16 @@
 /** Reaches the hosts of the cluster's controllers, whether or not the program still lists them. */
 import { bestEffort } from "../../basics/best-effort";
+import { retrying } from "../../basics/retry";
 import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { containsUnknown, isObject } from "../../model/raw-object";
 import type { Run } from "../../run/run";
-import type { MemberHost, Operation } from "../../stages/operation";
+import type { MemberHost, OpenOptions, Operation } from "../../stages/operation";
 import { inputsFromOutputs } from "../../state/outputs";
 import { siblingInputs } from "./recorded-controller";
 import { hostContextOf, openTarget, probeTarget, shortTimeoutSeconds } from "./target";
@@ -19,7 +21,12 @@ const UNHEALTHY_MEMBER_SECONDS = 5;
 type Origin = Pick<Operation, "inputs" | "cluster" | "clusterFacts" | "log">;
 
 /** Returns undefined if the host is unreachable, or does not prove to be this member of this cluster. */
-export async function openMemberHost(run: Run, origin: Origin, member: Member): Promise<MemberHost | undefined> {
+export async function openMemberHost(
+    run: Run,
+    origin: Origin,
+    member: Member,
+    { waits = false }: OpenOptions = {},
+): Promise<MemberHost | undefined> {
     const { helperController, helperControllerFacts: helper } = origin.cluster;
     const isHelper = member.id === helper.memberId;
     const memberId = memberIdToHex(member.id);
@@ -36,7 +43,8 @@ export async function openMemberHost(run: Run, origin: Origin, member: Member): 
     const node = { inputs, state: stored ?? {} };
     const target = isHelper ? helperController : openTarget(node);
     const seconds = isHealthy ? shortTimeoutSeconds(inputs) : UNHEALTHY_MEMBER_SECONDS;
-    const facts = await bestEffort(probeTarget(target, node, seconds));
+    const probe = (): Promise<HostFacts> => probeTarget(target, node, seconds);
+    const facts = await bestEffort(waits && isHealthy ? retrying(probe, { waits: "always" }) : probe());
     if (facts === undefined || facts.ca.pki !== helper.caFingerprint) return undefined;
     if (!isHelper && !haveCommonAddress(addressesOf(facts), member.peerHosts)) return undefined;
     const owner = ownershipMarkerOf(facts)?.owner;

@@ -52,7 +52,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
             const hosts = await Promise.all(candidates.map((worker) => tryConnectAndProbe(worker)));
             return hosts.flatMap((host) => ("skipped" in host ? [] : host)).slice(0, count);
         },
-        openMember: (member) => openMemberHost(run, operation, member),
+        openMember: (member, options) => openMemberHost(run, operation, member, options),
         async isWorkerUnreachable(owner) {
             const worker = findDependentInputs(run, inputs, owner);
             if (worker === undefined || risksLeakingCredentials(worker)) return false;

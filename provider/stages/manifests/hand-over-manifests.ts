@@ -58,7 +58,8 @@ async function handOver(operation: HostOperation, isLeader: boolean, deadline: D
     const { hostFacts, cluster, log } = operation;
     const ownStacks = listProbedManifests(hostFacts, cluster.config).map(stackOf);
     if (ownStacks.length === 0 && !isLeader) return;
-    const { others: heirs, isIncomplete } = await openOthers(operation);
+    // A controller that misses the leader's manifests would delete their objects once it leads.
+    const { others: heirs, isIncomplete } = await openOthers(operation, { waits: isLeader && ownStacks.length > 0 });
     if (isIncomplete && isLeader && ownStacks.length > 0) log.warn(UNREACHABLE_WARNING);
     if (!isIncomplete)
         for (const name of listLastEntries(operation, heirs))

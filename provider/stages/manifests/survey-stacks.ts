@@ -17,7 +17,7 @@ import {
     stackOf,
 } from "../../model/machine/manifest-files";
 import { desiredSha256 } from "../../model/options/files";
-import type { MemberHost, Operation } from "../operation";
+import type { MemberHost, OpenOptions, Operation } from "../operation";
 import { readOrigins } from "./entry-origins";
 import { ManifestContents } from "./manifest-contents";
 import { createEvidenceReader } from "./object-evidence";
@@ -56,13 +56,12 @@ export interface Survey extends Pick<SurveyRequest, "isIncomplete"> {
 }
 
 /** Connects to the other controllers. */
-export async function openOthers({
-    clusterFacts,
-    peers,
-    peerAddress,
-}: Operation): Promise<Pick<SurveyRequest, "others" | "isIncomplete">> {
+export async function openOthers(
+    { clusterFacts, peers, peerAddress }: Operation,
+    options?: OpenOptions,
+): Promise<Pick<SurveyRequest, "others" | "isIncomplete">> {
     const members = clusterFacts.members.filter(({ peerHosts }) => !haveCommonAddress(peerHosts, [peerAddress]));
-    const hosts = await Promise.all(members.map((member) => peers.openMember(member)));
+    const hosts = await Promise.all(members.map((member) => peers.openMember(member, options)));
     return { others: hosts.filter((host) => host !== undefined), isIncomplete: hosts.includes(undefined) };
 }
 

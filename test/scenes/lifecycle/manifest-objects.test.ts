@@ -1,7 +1,7 @@
 /** A run makes k0s delete an object only if an edit removes it from a manifest, or drops the entry that created it. */
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
-import { atNth, isHostChange } from "../../world/engine/events";
+import { atNth, isHostChange, isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import {
     declaring,
@@ -281,6 +281,29 @@ describeScenes("the objects of manifests", __filename, [
         await scene.wait(10);
         assert.deepEqual([scene.erased, stacks.pruned], [["c1"], []]);
     }),
+    ...[25, 36_000].map((seconds) =>
+        withStacks(
+            `a leaving leader waits up to a minute for a controller that is down for ${seconds} s`,
+            async (scene, stacks) => {
+                await forgetTools(scene);
+                const c3 = scene.sim.getHost("c3");
+                scene.once(isScript("backup"), () => {
+                    c3.powerOff();
+                    scene.sim.world.clock.after(seconds, () => c3.powerOn());
+                });
+                const errors = await scene.tryUp({ cp: "c2 c3" });
+                if (seconds > 60) {
+                    assert.match(errors, /quorum/);
+                    c3.powerOn();
+                    await scene.wait();
+                    await scene.up({ cp: "c2 c3" });
+                } else assert.equal(errors, "");
+                elect(scene.sim, "c3");
+                await scene.wait(10);
+                assert.deepEqual([scene.erased, stacks.pruned], [["c1"], []]);
+            },
+        ),
+    ),
     withStacks("the leader's restart only warns of a copy that lacks a live object", async (scene) => {
         await forgetTools(scene);
         const restart = { per: { c1: { restartTriggers: ["again"] } } };
