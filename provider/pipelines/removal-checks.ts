@@ -213,6 +213,8 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
     },
 ];
 
+export const REMOVE_CHECK_NAMES = REMOVE_CHECKS.map(({ name }) => name);
+
 /**
  * Checks the health of the "successors": the new nodes that take over the removed node's workloads. For example, if w2
  * replaces w1, then w2 must pass every health check that w1 passes. `operation.handover` lists the successors.

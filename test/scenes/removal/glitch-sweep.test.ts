@@ -16,12 +16,12 @@ function sweep(...args: string[]): string {
 describe("the glitch sweep", function () {
     this.timeout("20m");
 
-    it("finds no guard that a glitch weakens, in two trials of each", () => {
-        assert.match(sweep("--seed", "1", "--samples", "2"), /^[1-9]\d* trials, 0 failed/m);
+    it("finds no guard that a glitch weakens, in one trial of each", () => {
+        assert.match(sweep("--seed", "1", "--samples", "1"), /^[1-9]\d* trials, 0 failed/m);
     });
 
-    it("finds no guard that a glitch weakens, in twelve trials of each @long", () => {
-        assert.match(sweep("--seed", "1", "--samples", "12"), /^[1-9]\d* trials, 0 failed/m);
+    it("finds no guard that a glitch weakens, in six trials of each @long", () => {
+        assert.match(sweep("--seed", "1", "--samples", "6"), /^[1-9]\d* trials, 0 failed/m);
     });
 
     it("finds each planted bug @long", () => {

@@ -123,7 +123,7 @@ export class Stack {
      * Simulates the start of an `up` that replaces this node's VM delete-first. The engine diffs the node with an
      * unknown `host` and deletes it, before the program has registered the node.
      */
-    deleteForMachineReplacement(name: string): Promise<readonly Outcome[]> {
+    deleteForMachineReplacement(name: string, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const stored = this.state.get(name);
             if (stored === undefined) throw new Error(`the stack has no resource ${name}`);
@@ -131,7 +131,7 @@ export class Stack {
             await providerOf(command, name, outs).diff(id, outs, { ...inputs, host: UNKNOWN });
             if (await this.deleteResource(command, name, stored))
                 this.state.set(name, { ...stored, isPendingReplacement: true });
-        });
+        }, options);
     }
 
     refresh(options: UpOptions = {}): Promise<readonly Outcome[]> {

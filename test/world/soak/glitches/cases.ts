@@ -3,7 +3,7 @@ import { hostsOf } from "../../engine/scene-program";
 import type { SimRequest } from "../../sim/model/requests";
 import type { TrialRandom } from "../random";
 import { REQUEST_GLITCHES, TIMED_GLITCHES } from "./glitches";
-import type { Situation } from "./guards";
+import { firstHostsOf, type Situation } from "./situation";
 import { type Glitch, isRead } from "./trial";
 
 /** The share of timed glitches that begin with the run, where the first decisions fall. */
@@ -11,15 +11,15 @@ const AT_START = 0.25;
 /** The share of timed glitches that hit a host that the edit drops. */
 const ON_DROPPED_HOST = 0.6;
 
-export function drawGlitch({ start, edit }: Situation, requests: readonly SimRequest[], random: TrialRandom): Glitch {
+export function drawGlitch(situation: Situation, requests: readonly SimRequest[], random: TrialRandom): Glitch {
     const name = random.pick([...Object.keys(REQUEST_GLITCHES), ...Object.keys(TIMED_GLITCHES)]);
     const types = REQUEST_GLITCHES[name]?.types;
     // Each distinct request is equally likely, because a long wait would otherwise get most glitches.
     const at = random.pick(random.pick(groupRequests(requests, ({ type }) => types?.includes(type) ?? true)));
     const timed = TIMED_GLITCHES[name];
     if (timed === undefined) return { name, at };
-    const kept = hostsOf({ ...start, ...edit });
-    const hosts = [...new Set([...hostsOf(start), ...kept])].filter(
+    const kept = hostsOf({ ...situation.start, ...situation.edit });
+    const hosts = [...new Set([...firstHostsOf(situation), ...kept])].filter(
         (host) => !timed.needsController || host.startsWith("c"),
     );
     const dropped = hosts.filter((host) => !kept.includes(host));

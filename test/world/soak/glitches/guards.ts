@@ -1,138 +1,45 @@
 /** The situations of the glitch sweep. To cover a new guard, add a row in which it refuses. */
 import assert from "node:assert/strict";
-import { PRESERVE_DIRECTORY } from "../../../../provider/model/machine/directory-entries";
-import type { UpOptions } from "../../engine/stack";
+import { ETCD_MAINTENANCE_PATH } from "../../../../provider/stages/membership/etcd-maintenance";
+import { isCordon, isEviction, isScript } from "../../engine/events";
 import { createAutopilotPlan } from "../../engine/manual-changes";
-import type { Scene, SceneStart } from "../../engine/scene";
-import type { SceneProgram, SharedInputs } from "../../engine/scene-program";
-import { EDGE, label } from "../../engine/undeclared";
+import { memberAt } from "../../engine/queries";
+import type { Scene } from "../../engine/scene";
+import { namespaces, writeManifest } from "../../engine/stack-files";
+import { EDGE, editNode, label } from "../../engine/undeclared";
 import { RESOURCES, type Simulation } from "../../sim";
-import type { AppOptions } from "../../sim/apps/manifests";
 import { ControllerDaemon } from "../../sim/k0s/controller";
+import { Stacks } from "../../sim/k0s/stacks";
 import { syncSystemPods } from "../../sim/k0s/system-pods";
+import { hostEntry, SimMke } from "../../sim/mke";
+import { LOSS_SITUATIONS } from "./losses";
+import {
+    CONTROLLERS,
+    database,
+    DROP_C1,
+    DROP_C3,
+    DROP_W1,
+    failingOn,
+    MOVE,
+    ONLY_COPY,
+    PERMITTED,
+    REPLACE_W1,
+    running,
+    type Situation,
+    TWO_WORKERS,
+    web,
+    workers,
+} from "./situation";
 
-export interface Situation {
-    /** The program is made of plain resources with `defaults: "v1"`, behind a network load balancer. */
-    readonly start: SceneStart;
-    /** Runs after the adoption, two minutes before the edit. */
-    readonly prepare?: (scene: Scene) => void;
-    readonly edit: Partial<SceneProgram>;
-    readonly options?: UpOptions;
-    /** The guard's error. Without it, the edit must succeed. */
-    readonly refusal?: RegExp;
-}
-
-/** One controller without a Node keeps a worker's trial cheap. */
-const workers = (pool: string, all: SharedInputs = {}): SceneStart => ({
-    cp: "c1",
-    role: "controller",
-    pools: { pool },
-    all,
-});
-const TWO_WORKERS = workers("w1 w2");
-const CONTROLLERS: SceneStart = { cp: "c1 c2 c3", pools: { pool: "w1" } };
-
-const DROP_W1 = { pools: { pool: "w2" } };
-const REPLACE_W1 = { pools: { pool: "w1=w3 w2" } };
-const DROP_C1 = { cp: "c2 c3" };
-const DROP_C3 = { cp: "c1 c2" };
-
-const MOVE: SharedInputs = { drain: { rules: [{ volumes: "move" }] } };
-const PERMITTED: SharedInputs = { onUnreachable: "remove-from-cluster" };
+const ONE_AT_A_TIME: object = { pool: { name: "pool", maxUnavailable: 1 } };
 const VIRTUAL_IP = "10.93.0.100";
 
-const web = (...on: string[]): AppOptions => ({ name: "web", on, readiness: "probe", budget: { minAvailable: 1 } });
-const database = (...on: string[]): AppOptions => ({
-    name: "db",
-    kind: "StatefulSet",
-    on,
-    volume: "local",
-    readiness: "probe",
-});
-const running =
-    (...apps: AppOptions[]) =>
-    (scene: Scene): void => {
-        for (const app of apps) scene.apps.add(app);
-    };
-
-/** The application's pods cannot start on this host. */
-const failingOn =
-    (name: string, app: AppOptions) =>
-    (scene: Scene): void => {
-        scene.apps.add(app);
-        scene.sim.getHost(name).missingImages.add(app.name);
-    };
-
-const ONLY_COPY = /exists only on Node/;
-
 export const SITUATIONS: Readonly<Record<string, Situation>> = {
-    // Data (safety.md 15 and 38)
-    volume: { start: TWO_WORKERS, prepare: running(database("w1")), edit: DROP_W1, refusal: ONLY_COPY },
-    "volume-on-controller": { start: CONTROLLERS, prepare: running(database("c3")), edit: DROP_C3, refusal: ONLY_COPY },
-    "volume-with-permission": {
-        start: workers("w1 w2", PERMITTED),
-        prepare: running(database("w1")),
-        edit: DROP_W1,
-        refusal: ONLY_COPY,
-    },
-    "volume-on-broken-node": {
-        start: TWO_WORKERS,
-        prepare(scene) {
-            scene.apps.add(database("w1"));
-            scene.sim.world.clock.after(10, () => scene.sim.getHost("w1").stopService());
-        },
-        edit: DROP_W1,
-        refusal: ONLY_COPY,
-    },
-    "move-without-target": {
-        start: workers("w1 w2", MOVE),
-        prepare(scene) {
-            label(scene, "w1", EDGE);
-            scene.apps.add({ ...database("w1"), nodeSelector: EDGE });
-        },
-        edit: DROP_W1,
-        refusal: /cannot be moved/,
-    },
-    "recreate-without-peer": {
-        start: workers("w1 w2", { drain: { rules: [{ volumes: "recreate", synced: "ready" }] } }),
-        prepare: running(database("w1")),
-        edit: DROP_W1,
-        refusal: /no other Node has a replica/,
-    },
-    "unpreservable-files": {
-        start: TWO_WORKERS,
-        prepare({ sim }) {
-            for (const path of ["/var/lib/k0s/audit.log", PRESERVE_DIRECTORY])
-                sim.getHost("w1").files.write(path, "text");
-        },
-        edit: DROP_W1,
-        refusal: /cannot preserve files/,
-    },
-
-    // Workloads (safety.md 21 and 38)
-    budget: { start: TWO_WORKERS, prepare: running(web("w1")), edit: DROP_W1, refusal: /held by a disruption budget/ },
-    "bare-pod": { start: TWO_WORKERS, prepare: addBarePod, edit: DROP_W1, refusal: /has no owner/ },
-    "unfinished-pod": {
-        start: workers("w1 w2", { drain: { timeout: 60, rules: [{ pods: "wait", selector: "app=job" }] } }),
-        prepare: running({ name: "job", on: ["w1"] }),
-        edit: DROP_W1,
-        refusal: /has not finished/,
-    },
-    "no-room": {
-        start: TWO_WORKERS,
-        prepare: running({ name: "big", on: ["w1", "w2"], cpu: 1.5 }),
-        edit: DROP_W1,
-        refusal: /too little free cpu/,
-    },
-    "pod-cannot-start": {
-        start: TWO_WORKERS,
-        prepare: failingOn("w2", { name: "app", on: ["w1"], readiness: "probe" }),
-        edit: DROP_W1,
-        refusal: /ImagePullBackOff/,
-    },
+    ...LOSS_SITUATIONS,
 
     // Successors (safety.md 31, 32 and 43)
     "successor-daemon-set": {
+        check: "its successors",
         start: workers("w1"),
         prepare: failingOn("w3", { name: "agent", kind: "DaemonSet", readiness: "probe" }),
         edit: { pools: { pool: "w1=w3" } },
@@ -145,18 +52,21 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /cannot reach a pod on Node w3/,
     },
     "successor-label": {
+        check: "its successors' settings",
         start: { ...workers("w1"), beforeAdoption: (scene) => label(scene, "w1", EDGE) },
         prepare: running({ name: "ingress", kind: "DaemonSet", nodeSelector: EDGE }),
         edit: { pools: { pool: "w1=w3" } },
         refusal: /label example.com\/edge/,
     },
     "successor-drop-in": {
+        check: "its successors' containerd drop-ins",
         start: { ...workers("w1"), beforeAdoption: defineRuntimeClass },
         prepare: running({ name: "sandboxed", on: ["w1"], runtimeClassName: "gvisor" }),
         edit: { pools: { pool: "w1=w3" } },
         refusal: /gvisor.toml/,
     },
     "remaining-processes": {
+        check: "its successors' processes",
         start: CONTROLLERS,
         prepare: breakSchedulerOfC2,
         edit: DROP_C3,
@@ -174,15 +84,76 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         edit: { per: { w1: { triggers: [1], k0s: { version: "v1.37.1+k0s.0" } } } },
         refusal: /its successor could not join/,
     },
+    "delete-first-limit": {
+        start: {
+            ...workers("w1 w2", { timeouts: { ready: 60, api: 70, lock: 60 }, preflight: { maxNotReadyWorkers: 1 } }),
+            args: { pool: ONE_AT_A_TIME },
+        },
+        prepare({ sim, stack }) {
+            // Only another stack's broken node uses up the limit.
+            sim.getHost("w2").powerOff();
+            stack.state.delete("w2");
+        },
+        edit: { pools: { pool: "w1" }, per: { w1: { triggers: [1] } } },
+        refusal: /maxUnavailable/,
+    },
+    "machine-replacement-limit": {
+        start: { ...TWO_WORKERS, plain: false, all: { defaults: "v1" }, args: { pool: { strategy: "in-place" } } },
+        prepare: async (scene) => assert.equal(await replaceMachineOf(scene, "pool-n2"), ""),
+        edit: DROP_W1,
+        command: (scene) => replaceMachineOf(scene, "pool-n1"),
+        refusal: /0 workers would be left/,
+    },
+    "drained-predecessor": {
+        // Under "v1", the run uncordons w1 first.
+        start: { ...workers("w1"), plain: false },
+        async prepare(scene) {
+            scene.apps.add(web("w1", "w1"));
+            scene.once(isEviction, scene.kill);
+            await scene.tryUp({ pools: { pool: "- w3" } });
+        },
+        strays: ["w3"],
+        edit: {},
+        refusal: /has left w1 cordoned/,
+    },
+
+    // Abandoned joins (safety.md 41)
+    "abandoned-volume": {
+        start: workers("w1"),
+        async prepare(scene) {
+            await abandonW2(scene);
+            scene.apps.add(database("w2"));
+        },
+        strays: ["w2"],
+        edit: {},
+        refusal: ONLY_COPY,
+    },
+    "abandoned-alive": {
+        start: workers("w1"),
+        async prepare(scene) {
+            await abandonW2(scene);
+            scene.sim.getHost("w2").addFirewallRule({ port: 22 });
+        },
+        strays: ["w2"],
+        edit: {},
+        refusal: /not proven dead/,
+    },
 
     // Access to the API (safety.md 20 and 37)
-    balancer: { start: { ...CONTROLLERS, targets: "c3" }, edit: DROP_C3, refusal: /leads only to this controller/ },
+    balancer: {
+        check: "the external address",
+        start: { ...CONTROLLERS, targets: "c3" },
+        edit: DROP_C3,
+        refusal: /leads only to this controller/,
+    },
     "virtual-ip": {
+        check: "the virtual IP",
         start: { ...CONTROLLERS, balancer: claimVirtualIp },
         edit: DROP_C1,
         refusal: /is set up to claim it/,
     },
     "pinned-address": {
+        check: "settings that name the controller",
         start: CONTROLLERS,
         prepare: pinCniToC1,
         edit: DROP_C1,
@@ -203,6 +174,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /quorum|not healthy|voting members/,
     },
     "unhealthy-bystander": {
+        check: "the cluster's health",
         start: CONTROLLERS,
         prepare: ({ sim }) => sim.getHost("w1").powerOff(),
         edit: DROP_C3,
@@ -214,10 +186,60 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /minControllers/,
     },
     autopilot: {
+        check: "versions",
         start: CONTROLLERS,
         prepare: ({ sim }) => void createAutopilotPlan(sim),
         edit: DROP_C3,
         refusal: /autopilot/,
+    },
+    forwarding: {
+        check: "SSH forwarding",
+        start: CONTROLLERS,
+        prepare: ({ sim }) => void (sim.getHost("c1").forbidsForwarding = true),
+        edit: DROP_C1,
+        refusal: /forbids port forwarding/,
+        premise: ({ sim }) => sim.cluster.etcd.leaderId === memberAt(sim.getHost("c1"), sim)?.id,
+    },
+    defragmentation: {
+        check: "MKE's defragmentation",
+        start: CONTROLLERS,
+        prepare: defragmentAfterCordon,
+        edit: DROP_C3,
+        refusal: /waiting for MKE's defragmentation/,
+    },
+    "leader-manifests": {
+        start: CONTROLLERS,
+        prepare({ sim }) {
+            new Stacks(sim.world);
+            writeManifest(sim, "c1 c2 c3", "platform/shop");
+            writeManifest(sim, "c1", "platform/shop", namespaces("shop", "tools"));
+            sim.getHost("c3").failingScripts.set("move-tree", "mv: No space left on device");
+        },
+        edit: DROP_C1,
+        refusal: /No space left on device/,
+        premise: ({ sim }) => sim.cluster.leader.holder?.host.name === "c1",
+    },
+    "incomplete-destroy": {
+        start: CONTROLLERS,
+        edit: { cp: "", plane: { cluster: { controllers: ["10.93.0.11", "10.93.0.12", "10.93.0.13"] } } },
+        refusal: /the last one could not be removed/,
+    },
+    "other-owner": {
+        start: TWO_WORKERS,
+        prepare: (scene) =>
+            editNode(scene, "w1", ({ metadata }) =>
+                Object.assign(metadata.annotations ?? {}, { "pulumi-mke/token": "another" }),
+            ),
+        edit: DROP_W1,
+        refusal: /claimed by another resource/,
+    },
+    "foreign-nodes": {
+        start: { cp: "c1 c2 c3" },
+        prepare: ({ sim }) => sim.addJoinedNode("w1", "worker"),
+        strays: ["w1"],
+        edit: { cp: "" },
+        command: (scene) => scene.destroy(),
+        refusal: /Nodes that this stack does not own remain/,
     },
     k0sctl: { start: TWO_WORKERS, prepare: holdK0sctlLock, edit: DROP_W1, refusal: /k0sctl/ },
     "last-controller": { start: { cp: "c1" }, edit: { declare: () => [] }, refusal: /it is the last controller/ },
@@ -252,10 +274,29 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
     "replace-controller": { start: CONTROLLERS, prepare: running(web("c3", "w1")), edit: { cp: "c1 c2 c3=c4" } },
 };
 
-function addBarePod({ sim }: Scene): void {
-    const { metadata } = sim.addPod("w1", { name: "shell", ownerKind: "" });
-    const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
-    sim.cluster.store.update(RESOURCES.pods, metadata.name, (pod) => (pod.status = status), metadata.namespace);
+function replaceMachineOf(scene: Scene, resource: string): Promise<string> {
+    return scene.runCommand((options) => scene.stack.deleteForMachineReplacement(resource, options));
+}
+
+/** Kills a run after w2 has started, and before Pulumi has stored it. */
+async function abandonW2(scene: Scene): Promise<void> {
+    scene.once(isScript("token-invalidate"), scene.kill);
+    await scene.tryUp({ pools: { pool: "w1 w2" } });
+    await scene.wait(120);
+}
+
+/** Only the last check can find it then. */
+function defragmentAfterCordon(scene: Scene): void {
+    const { sim } = scene;
+    const controllers = ["c1", "c2", "c3"].map((name) => sim.getHost(name));
+    const entries = [
+        ...controllers.map(({ address }) => hostEntry(address)),
+        hostEntry(sim.getHost("w1").address, "worker"),
+    ];
+    new SimMke(sim.cluster, entries).upgradeTo("v4.2.3");
+    scene.once(isCordon, () => {
+        for (const { files } of controllers) files.write(ETCD_MAINTENANCE_PATH, '{"DefragInProgress":true}', 0o755);
+    });
 }
 
 function breakSchedulerOfC2({ sim }: Scene): void {

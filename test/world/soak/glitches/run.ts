@@ -57,7 +57,7 @@ async function sweep(name: string): Promise<void> {
         return;
     }
     const isErased = situation.refusal !== undefined && baseline.removed.length > 0;
-    if (!baseline.isAsExpected || isErased || baseline.violations.length > 0) {
+    if (!baseline.isAsExpected || baseline.hasLostPremise || isErased || baseline.violations.length > 0) {
         totals.failed += 1;
         const details = [`removed [${baseline.removed.join(" ")}]`, baseline.errors, ...baseline.violations];
         print(`FAIL ${name}, without a glitch: ${summarize(details.join("\n"))}`);

@@ -1,8 +1,7 @@
 /** Plays one situation with at most one glitch, and checks the invariants. */
-import { isReset } from "../../engine/events";
+import { isCordon, isReset, serviceActionOf } from "../../engine/events";
 import { isCordoned, memberAt } from "../../engine/queries";
 import { Scene } from "../../engine/scene";
-import { hostsOf } from "../../engine/scene-program";
 import { withSimulation } from "../../engine/setup";
 import type { Patch } from "../../engine/simulated-process";
 import { invariantViolations } from "../../sim/invariants";
@@ -11,7 +10,7 @@ import type { SimRequest } from "../../sim/model/requests";
 import { forbidForwarding, hardenedConnection } from "../../support/hardened-access";
 import { READ_ONLY_SCRIPTS } from "../../support/read-only-scripts";
 import { BRIEF_SECONDS, REQUEST_GLITCHES, TIMED_GLITCHES } from "./glitches";
-import type { Situation } from "./guards";
+import { firstHostsOf, type Situation } from "./situation";
 
 export interface Glitch {
     /** A key of `REQUEST_GLITCHES` or `TIMED_GLITCHES`. */
@@ -35,6 +34,8 @@ export interface Trial {
     readonly isAsExpected: boolean;
     /** The first hosts that were reset, or have lost their Node or their etcd member. */
     readonly removed: readonly string[];
+    /** The situation's `premise` did not last until the drain. */
+    readonly hasLostPremise: boolean;
     /** What the run has broken, whatever the run without the glitch does. */
     readonly violations: readonly string[];
 }
@@ -67,7 +68,7 @@ export async function play(situation: PlayedSituation, glitch?: Glitch, patches?
         };
         const scene = await Scene.adopt(sim, stack, { ...start, ...hardened });
         if (hardened) forbidForwarding(sim);
-        situation.prepare?.(scene);
+        await situation.prepare?.(scene);
         await scene.wait(SETTLE_SECONDS);
         return new Run(scene, situation, glitch).play();
     });
@@ -75,7 +76,8 @@ export async function play(situation: PlayedSituation, glitch?: Glitch, patches?
 
 /** The invariants that compare a trial with the same situation without a glitch. */
 export function violationsOf(trial: Trial, glitch: Glitch, baseline: Trial): string[] {
-    const removed = isBrief(glitch) ? trial.removed.filter((name) => !baseline.removed.includes(name)) : [];
+    const mustKeep = isBrief(glitch) && !trial.hasLostPremise;
+    const removed = mustKeep ? trial.removed.filter((name) => !baseline.removed.includes(name)) : [];
     const request = baseline.requests[glitch.at];
     const isFailedRead = glitch.name in REQUEST_GLITCHES && request !== undefined && isRead(request);
     return [
@@ -90,6 +92,8 @@ export function violationsOf(trial: Trial, glitch: Glitch, baseline: Trial): str
 class Run {
     private readonly requests: SimRequest[] = [];
     private readonly violations: string[] = [];
+    private hasLostPremise = false;
+    private isDraining = false;
     private glitchedAt: number | undefined;
 
     constructor(
@@ -100,18 +104,22 @@ class Run {
 
     async play(): Promise<Trial> {
         const { scene, situation } = this;
-        const { start, edit, options, refusal } = situation;
-        const hosts = hostsOf(start);
+        const { edit, options, refusal } = situation;
+        const hosts = firstHostsOf(situation).filter((name) => !scene.erased.includes(name));
+        const usable = hosts.filter((name) => !isCordoned(scene.node(name)));
         const partsBefore = hosts.map((name) => this.countParts(name));
         const stopCounting = scene.sim.world.requests.intercept((request) => {
             if (this.requests.push(request) - 1 === this.glitch?.at) this.strike(this.glitch);
+            if (!this.isDraining && situation.premise?.(scene) === false) this.hasLostPremise = true;
             return undefined;
         });
         scene.on((event) => {
+            if (isCordon(event) || event.kind === "etcd-write" || serviceActionOf(event) === "stop")
+                this.isDraining = true;
             if (isReset(event)) this.checkReset(event.host ?? "");
         });
         // Without the preview, which would hide the update's own guards.
-        const errors = await scene.tryUp(edit, options);
+        const errors = await (situation.command?.(scene) ?? scene.tryUp(edit, options));
         stopCounting();
         await scene.wait(SETTLE_SECONDS);
 
@@ -119,9 +127,10 @@ class Run {
         const removed = hosts.filter(
             (name, index) => scene.erased.includes(name) || this.countParts(name) !== partsBefore[index],
         );
-        if (this.isBrief) this.checkEnd(errors, removed);
+        if (this.isBrief) this.checkEnd(errors, removed, usable);
         this.checkCluster(errors);
-        return { requests: this.requests, errors, isAsExpected, removed, violations: this.violations };
+        const { requests, hasLostPremise, violations } = this;
+        return { requests, errors, isAsExpected, removed, hasLostPremise, violations };
     }
 
     private get isBrief(): boolean {
@@ -156,9 +165,9 @@ class Run {
         }
     }
 
-    private checkEnd(errors: string, removed: readonly string[]): void {
-        const { scene, situation } = this;
-        for (const name of hostsOf(situation.start))
+    private checkEnd(errors: string, removed: readonly string[], usable: readonly string[]): void {
+        const { scene } = this;
+        for (const name of usable)
             if (isCordoned(scene.node(name))) this.violations.push(`left ${name} cordoned: ${errors}`);
         for (const name of removed.filter((candidate) => !scene.erased.includes(candidate)))
             if (errors === "" && scene.sim.getHost(name).powered)
