@@ -129,12 +129,12 @@ describe("removing a controller", () => {
         };
         const order = (world: OperationFixture): string[] =>
             stagesOf(world).filter((one) => /^(draining|leaving etcd)$/.test(one));
-        for (const lease of [renewed(21_000), undefined]) {
-            const ended = await drained([renewed(20_000), lease]);
+        for (const lease of [renewed(41_000), undefined]) {
+            const ended = await drained([renewed(40_000), lease]);
             assert.deepEqual(order(ended), ["draining", "leaving etcd", "draining"]);
             assert.ok(ended.calls.includes("etcd removeMember f03"));
         }
-        const alive = await drained([renewed(0), renewed(20_000)]);
+        const alive = await drained([renewed(0), renewed(40_000)]);
         assert.deepEqual(order(alive), ["draining", "leaving etcd"]);
         assert.deepEqual(callsStartingWith(alive.calls, "etcd removeMember"), []);
         // One that was not heard before the drain either has not ended in it.
@@ -146,14 +146,14 @@ describe("removing a controller", () => {
         const asked: string[] = [];
         const world: OperationFixture = leaving({
             kube: {
-                lease: async (namespace) => {
-                    asked.push(namespace);
+                lease: async (namespace, name) => {
+                    asked.push(`${namespace}/${name}`);
                     return namespace === "kube-node-lease" ? undefined : world.operation.heldLock.lease;
                 },
             },
         });
         await removeC3(world);
-        assert.ok(!asked.includes("kube-node-lease"));
+        assert.ok(!asked.includes("kube-node-lease/c3"));
         assert.deepEqual(callsStartingWith(world.calls, "etcd removeMember"), []);
     });
 

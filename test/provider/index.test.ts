@@ -37,7 +37,7 @@ describe("the entry of the provider", () => {
         },
         read: { read: async (...given: unknown[]) => (calls.push(["read", ...given]), found) },
         update: { update: async (...given: unknown[]) => (calls.push(["update", ...given]), { outs: made }) },
-        delete: { remove: async (...given: unknown[]) => void calls.push(["remove", ...given]) },
+        delete: { runDelete: async (...given: unknown[]) => void calls.push(["remove", ...given]) },
     };
     const replaced = new Map<string, NodeJS.Module | undefined>();
 

@@ -13,7 +13,7 @@ import {
 import { stageOutcome, logNotesOf, warningOf } from "../../world/support/stage-outcome";
 
 const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
-const READ_SCOPE = ["c3 material listFiles /var/lib/k0s/manifests", "c3 readFile /etc/k0s/k0s.yaml"];
+const READ_SCOPE = ["c3 readFile /etc/k0s/k0s.yaml", "c3 material listFiles /var/lib/k0s/manifests"];
 const world = (options: OperationFixtureOptions = {}): OperationFixture =>
     buildOperation({ hostFacts: controllerHost("c3"), ...options });
 
