@@ -12,6 +12,7 @@ import { requireEngine } from "../../basics/engine";
 import { ConnectionError, findHardenedHostError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { withNextStep } from "../../basics/next-step";
+import { inRetryScope } from "../../basics/retry-scope";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
@@ -52,6 +53,7 @@ import {
     withStateDeleteAdvice,
 } from "./after-cluster-destroy";
 import { withReplacementQueue } from "./delete-before-replace";
+import { retryScopeOf } from "../reconcile/retry-scope";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, handoverOf } from "./handover";
 import { waitIfAddressIsPinned } from "./pinned-controller";
@@ -79,12 +81,12 @@ export async function runDelete(run: Run, state: NodeOutputs, { isEarly = false 
     run.program.recordDelete(state);
     await requireEngine("delete");
     const node: NodeToDelete = { ...newNode(run, run.removalInputs(state), state), isEarly };
+    // The scope also covers the calls before and after the reconcile loop, such as those for a destroyed cluster.
+    const remove = (): Promise<void> => inRetryScope(retryScopeOf(node, "remove"), () => reconcileDelete(node));
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
-    await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => reconcileDelete(node))).catch(
-        (error: unknown) => {
-            throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
-        },
-    );
+    await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", remove)).catch((error: unknown) => {
+        throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
+    });
     run.drainMemoryOf(state.clusterId ?? "").softTaints.delete(state.nodeName);
     run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
 }

@@ -1,7 +1,7 @@
 /** An error that passes within a minute does not fail a run. One that lasts does, and no later than that. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { isCordon, isScript, type Matcher, serviceActionOf } from "../../world/engine/events";
+import { isCordon, isReset, isScript, type Matcher, serviceActionOf } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import type { RequestFailure, SimRequest } from "../../world/sim/model/requests";
 
@@ -14,6 +14,7 @@ const START: SceneStart = {
 };
 const WITHOUT_C3 = { cp: "c1 c2" };
 const WITHOUT_W1 = { pools: { pool: "w2" } };
+const MAY_END_CLUSTER: object = { onLastController: "reset" };
 const WITH_C4 = { cp: "c1 c2 c3 c4" };
 
 type RequestMatcher = (request: SimRequest) => boolean;
@@ -97,6 +98,19 @@ describeScenes("a transient error", __filename, [
     removesC3("etcd holds an election", (scene) =>
         scene.once(isCordon, () => failOnce(scene, ({ type }) => type === "etcd", 500)),
     ),
+    {
+        title: "finishes an interrupted destroy if its first probe loses the connection",
+        start: { plain: true, cp: "c1", all: MAY_END_CLUSTER },
+        async play(scene) {
+            scene.once(isReset, scene.kill);
+            await scene.destroy();
+            await scene.wait();
+            assert.equal(scene.stack.state.size, 1);
+            failOnce(scene, request(/^c1 probe$/), "dropped");
+            assert.equal(await scene.destroy(), "");
+            assert.deepEqual([scene.stack.state.size, scene.sim.getHost("c1").units.installed], [0, undefined]);
+        },
+    },
     {
         title: "finishes a removal in a new round if the reset loses its connection",
         start: START,
