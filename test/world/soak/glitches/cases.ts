@@ -12,7 +12,11 @@ const AT_START = 0.25;
 const ON_DROPPED_HOST = 0.6;
 
 export function drawGlitch(situation: Situation, requests: readonly SimRequest[], random: TrialRandom): Glitch {
-    const name = random.pick([...Object.keys(REQUEST_GLITCHES), ...Object.keys(TIMED_GLITCHES)]);
+    // A run that is refused early may never reach the API.
+    const applicable = Object.entries(REQUEST_GLITCHES).filter(([, { types }]) =>
+        requests.some(({ type }) => types.includes(type)),
+    );
+    const name = random.pick([...applicable.map(([key]) => key), ...Object.keys(TIMED_GLITCHES)]);
     const types = REQUEST_GLITCHES[name]?.types;
     // Each distinct request is equally likely, because a long wait would otherwise get most glitches.
     const at = random.pick(random.pick(groupRequests(requests, ({ type }) => types?.includes(type) ?? true)));

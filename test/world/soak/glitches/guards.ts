@@ -12,6 +12,7 @@ import { ControllerDaemon } from "../../sim/k0s/controller";
 import { Stacks } from "../../sim/k0s/stacks";
 import { syncSystemPods } from "../../sim/k0s/system-pods";
 import { hostEntry, SimMke } from "../../sim/mke";
+import { IDENTITY_SITUATIONS } from "./identities";
 import { LOSS_SITUATIONS } from "./losses";
 import {
     CONTROLLERS,
@@ -36,6 +37,7 @@ const VIRTUAL_IP = "10.93.0.100";
 
 export const SITUATIONS: Readonly<Record<string, Situation>> = {
     ...LOSS_SITUATIONS,
+    ...IDENTITY_SITUATIONS,
 
     // Successors (safety.md 31, 32 and 43)
     "successor-daemon-set": {
@@ -218,6 +220,13 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         edit: DROP_C1,
         refusal: /No space left on device/,
         premise: ({ sim }) => sim.cluster.leader.holder?.host.name === "c1",
+    },
+    "earlier-failure": {
+        start: workers("w1 w2 w3"),
+        prepare: running(database("w1")),
+        edit: { pools: { pool: "w3" } },
+        options: { parallel: 1, continueOnError: true },
+        refusal: /w2: .*because the operation on "w1" has failed/,
     },
     "incomplete-destroy": {
         start: CONTROLLERS,

@@ -85,6 +85,13 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         edit: DROP_W1,
         refusal: ONLY_COPY,
     },
+    "volume-on-later-worker": {
+        start: TWO_WORKERS,
+        prepare: running(database("w2")),
+        edit: { pools: {} },
+        command: (scene) => scene.destroy({ targets: ["w1", "w2"], parallel: 1 }),
+        refusal: /stops before it erases w1, because .*data-db-0/,
+    },
     "zonal-volume": {
         start: TWO_WORKERS,
         prepare({ apps }) {

@@ -12,6 +12,8 @@ export interface Situation {
     readonly prepare?: (scene: Scene) => void | Promise<void>;
     /** The hosts that `prepare` joins, and that no program lists. */
     readonly strays?: readonly string[];
+    /** `prepare` itself breaks an invariant, as with a second cluster. The run must add no violation. */
+    readonly startsBroken?: true;
     readonly edit: Partial<SceneProgram>;
     readonly options?: UpOptions;
     /** Runs in place of the edit's `up`, and returns the errors. */

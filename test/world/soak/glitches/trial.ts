@@ -108,6 +108,7 @@ class Run {
         const hosts = firstHostsOf(situation).filter((name) => !scene.erased.includes(name));
         const usable = hosts.filter((name) => !isCordoned(scene.node(name)));
         const partsBefore = hosts.map((name) => this.countParts(name));
+        const givenViolations = situation.startsBroken ? invariantViolations(scene.sim.world) : [];
         const stopCounting = scene.sim.world.requests.intercept((request) => {
             if (this.requests.push(request) - 1 === this.glitch?.at) this.strike(this.glitch);
             if (!this.isDraining && situation.premise?.(scene) === false) this.hasLostPremise = true;
@@ -128,7 +129,7 @@ class Run {
             (name, index) => scene.erased.includes(name) || this.countParts(name) !== partsBefore[index],
         );
         if (this.isBrief) this.checkEnd(errors, removed, usable);
-        this.checkCluster(errors);
+        this.checkCluster(errors, givenViolations);
         const { requests, hasLostPremise, violations } = this;
         return { requests, errors, isAsExpected, removed, hasLostPremise, violations };
     }
@@ -174,14 +175,16 @@ class Run {
                 this.violations.push(`succeeded without resetting ${name}`);
     }
 
-    private checkCluster(errors: string): void {
+    private checkCluster(errors: string, givenViolations: readonly string[]): void {
         const { sim, apps } = this.scene;
         // A glitch that stops the only member, or one of two, takes the quorum with it.
         const ownLoss = `etcd had no quorum at ${this.glitchedAt?.toFixed(1) ?? ""} s`;
         // After a failure, a stopped member or its objects may await the next run.
         const mayRemain = (violation: string): boolean => errors !== "" && /is a ghost|is of no member/.test(violation);
         this.violations.push(
-            ...invariantViolations(sim.world).filter((violation) => violation !== ownLoss && !mayRemain(violation)),
+            ...invariantViolations(sim.world).filter(
+                (violation) => violation !== ownLoss && !givenViolations.includes(violation) && !mayRemain(violation),
+            ),
             ...apps.all.flatMap(({ claims }) => claims.contents.staleReads.map((read) => `stale data: ${read}`)),
         );
     }
