@@ -19,6 +19,8 @@ export interface RetryScope {
 interface RetryContext {
     readonly scope: RetryScope;
     readonly forbidsWaiting: boolean;
+    /** In a repeated call: the milliseconds that it may spend on connecting again. */
+    readonly reconnectLimit?: number;
 }
 
 const contexts = new AsyncLocalStorage<RetryContext>();
@@ -31,6 +33,12 @@ export function inRetryScope<T>(scope: RetryScope, run: () => Promise<T>): Promi
 export function withoutWaiting<T>(run: () => Promise<T>): Promise<T> {
     const context = contexts.getStore();
     return context === undefined ? run() : contexts.run({ ...context, forbidsWaiting: true }, run);
+}
+
+/** Runs a repeated call. Without the limit, it would dial a dead host until its own deadline, which may be half an hour. */
+export function withReconnectLimit<T>(reconnectLimit: number, run: () => Promise<T>): Promise<T> {
+    const context = contexts.getStore();
+    return context === undefined ? run() : contexts.run({ ...context, reconnectLimit }, run);
 }
 
 export function currentRetryContext(): RetryContext | undefined {

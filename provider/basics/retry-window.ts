@@ -12,9 +12,9 @@ export class RetryWindow {
     private lastErrorAt = -Infinity;
 
     /** Returns the end of the window, as a value of `performance.now()`. An error after a recovery, or after a quiet minute, opens a new one. */
-    recordError(): number {
+    recordError(failingSince = performance.now()): number {
         if (this.endsAt === undefined || performance.now() - this.lastErrorAt > RETRY_TIMING.window)
-            this.endsAt = performance.now() + RETRY_TIMING.window;
+            this.endsAt = failingSince + RETRY_TIMING.window;
         this.lastErrorAt = performance.now();
         return this.endsAt;
     }

@@ -8,12 +8,15 @@ import type { Deadline } from "./deadline";
 import { requireEngine } from "./engine";
 import { ConnectionError, isDropped, isTransient, type MkeError, reasonOf } from "./errors";
 import { logThrottle } from "./progress";
-import { currentRetryContext, type RetryScope } from "./retry-scope";
+import { currentRetryContext, type RetryScope, withReconnectLimit } from "./retry-scope";
+import { RETRY_TIMING } from "./retry-window";
 
 /** Milliseconds. An error that took longer is a timeout, and repeating it at once would double the wait for a dead host. */
 const QUICK_FAILURE = 1000;
 const FIRST_PAUSE = 250;
 const LONGEST_PAUSE = 2000;
+/** Even the last attempt gets time for a login. */
+const SHORTEST_RECONNECT = 5000;
 
 export interface RetryOptions {
     /**
@@ -38,14 +41,21 @@ export async function retrying<T>(call: () => Promise<T>, options: RetryOptions)
     const { waits, firstPause = 0, isSlow = false, deadline, mayRepeat = () => true } = options;
     const { scope, forbidsWaiting } = context;
     let wait: OutageWait | undefined;
+    let failingSince: number | undefined;
     for (let attempt = 1; ; attempt += 1) {
         const startedAt = performance.now();
         try {
-            const result = await call();
+            const result = await (failingSince === undefined ? call() : repeat(call, failingSince));
             if (wait !== undefined) scope.window().recordRecovery();
             return result;
         } catch (error) {
+            // A transfer that was connected for that long has met another outage.
+            if (isDropped(error) && remainingTime(startedAt) < 0) [failingSince, wait] = [undefined, undefined];
+            // A reconnection that took the whole window leaves none for a new round.
+            if (failingSince !== undefined && isTransient(error) && remainingTime(failingSince) < FIRST_PAUSE)
+                scope.window().recordError(failingSince);
             if (!isTransient(error) || !mayRepeat(error) || deadline?.expired === true) throw error;
+            failingSince ??= performance.now();
             const isQuick = isSlow || performance.now() - startedAt < QUICK_FAILURE;
             if (attempt === 1 && firstPause !== false && isQuick) {
                 if (firstPause > 0) await sleep(firstPause);
@@ -53,10 +63,23 @@ export async function retrying<T>(call: () => Promise<T>, options: RetryOptions)
             }
             const hasOtherRoute = waits !== "always" && error instanceof ConnectionError && scope.canStartOver();
             if (waits === false || forbidsWaiting || scope.mayCauseOutage() || hasOtherRoute) throw error;
-            wait ??= new OutageWait(scope);
+            wait ??= new OutageWait(scope, failingSince);
             if (!(await wait.pause(error, deadline))) throw error;
         }
     }
+}
+
+function repeat<T>(call: () => Promise<T>, failingSince: number): Promise<T> {
+    return withReconnectLimit(Math.max(remainingTime(failingSince), SHORTEST_RECONNECT), call);
+}
+
+function remainingTime(failingSince: number): number {
+    return failingSince + RETRY_TIMING.window - performance.now();
+}
+
+/** The deadline for connecting, which is earlier in a repeated call. */
+export function connectDeadlineOf(deadline: Deadline): Deadline {
+    return deadline.within(currentRetryContext()?.reconnectLimit ?? Infinity);
 }
 
 /** Repeats a transfer whose SSH connection has dropped. `transfer` must open its source, and replace its target atomically. */
@@ -70,13 +93,17 @@ export class OutageWait {
     private readonly shouldLog = logThrottle();
     private nextPause = FIRST_PAUSE;
 
-    constructor(private readonly scope: RetryScope) {}
+    /** `failingSince` is the time of the first error, if that was before the first pause. */
+    constructor(
+        private readonly scope: RetryScope,
+        private readonly failingSince?: number,
+    ) {}
 
     /** Returns true when the next attempt may start, and false if the caller must fail with `error`. */
     async pause(error: MkeError, limit?: Deadline): Promise<boolean> {
         const { scope } = this;
         if (scope.isCancelled()) return false;
-        const windowEnd = scope.window().recordError();
+        const windowEnd = scope.window().recordError(this.endsAt === undefined ? this.failingSince : undefined);
         // Another caller's recovery must not prolong this wait.
         this.endsAt ??= windowEnd;
         const remaining = Math.min(this.endsAt - performance.now(), limit?.remaining ?? Infinity);

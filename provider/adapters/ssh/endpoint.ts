@@ -7,7 +7,7 @@ import {
     type MkeError,
 } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
-import { retrying } from "../../basics/retry";
+import { connectDeadlineOf, retrying } from "../../basics/retry";
 import type { ProxyConnection } from "../../model/inputs";
 import type { BorrowingConnection } from "../../model/options/borrowed-access";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
@@ -133,7 +133,8 @@ export class SshEndpoint {
         return { hostKey: expectedKeyFor(this.pinnedFingerprint) };
     }
 
-    private async getSession(deadline: Deadline, connections = this.connections): Promise<SshSession> {
+    private async getSession(callDeadline: Deadline, connections = this.connections): Promise<SshSession> {
+        const deadline = connectDeadlineOf(callDeadline);
         const connect = (): Promise<SshSession> => connections.getSession(this.pin, deadline);
         // Only a host that has responded during this operation is awaited beyond `dialErrorLimit`.
         const options = { waits: this.peer !== undefined, firstPause: false, deadline } as const;

@@ -239,6 +239,22 @@ describeScenes("a transient error", __filename, [
         },
     },
     {
+        title: "from a host that loses its power is awaited for one minute, not for its stage's whole timeout",
+        start: START,
+        async play(scene) {
+            let poweredOffAt = 0;
+            scene.once(isScript("upload-begin"), () => {
+                poweredOffAt = scene.sim.now;
+                scene.sim.getHost("w3").powerOff();
+            });
+            const files = { "/etc/example.conf": { content: "x" } };
+            const per = { w3: { files, timeouts: { files: 1800 } } };
+            assert.match(await scene.tryUp({ pools: { pool: "w1 w2 w3" }, per }), /connecting on \S+: /);
+            const seconds = scene.sim.now - poweredOffAt;
+            assert.ok(seconds > 55 && seconds < 75, `${seconds} s`);
+        },
+    },
+    {
         title: "is not awaited after Ctrl-C",
         start: START,
         async play(scene) {
