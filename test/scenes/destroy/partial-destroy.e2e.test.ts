@@ -80,8 +80,10 @@ describeEngine("a NotReady worker with a local volume", (start) => {
         sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
         sim.getHost("w1").stopService();
         sim.advance(90);
-        await engine.preview(program(sim, ["w2"]));
-        assert.match(engine.output.join(""), /would strand data[^]*selector: "app=db", volumes: "move"/);
+        await assert.rejects(
+            engine.preview(program(sim, ["w2"])),
+            /exists only on Node w1[^]*selector: "app=db", volumes: "move"/,
+        );
         await engine.preview(program(sim, ["w2"], [{ volumes: "move" }]));
         assert.match(engine.output.join(""), /data-db-0 would be moved/);
     });
