@@ -7,7 +7,6 @@ import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { reasonOf } from "../basics/errors";
-import { withCluster } from "../cluster/with-cluster";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/repair/refuse-repair";
@@ -28,6 +27,7 @@ import { read } from "./read";
 import { READ_CLUSTER_SECONDS } from "./reconcile/probe-host";
 import { newNode, readOnlyRequestOf } from "./reconcile/session";
 import { openTarget, probeBriefly, logOf, shortTimeoutSeconds } from "./reconcile/target";
+import { withClusterOf } from "./reconcile/with-cluster-of";
 
 const PROBE_SECONDS = 10;
 const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not complete");
@@ -49,20 +49,24 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
     const log = rowLog(diagnosticRowOf(olds), "info");
     try {
         const inputs = run.storedInputs(olds);
-        const request = readOnlyRequestOf(newNode(run, inputs, olds));
+        const node = newNode(run, inputs, olds);
         // Nothing is changed, so a controller may serve as its own helper.
         const self = inputs.role === "worker" ? [] : [{ host: inputs.host, connection: inputs.connection }];
-        const candidates = [...self, ...request.candidates];
+        const candidates = [...self, ...readOnlyRequestOf(node).candidates];
         // A cluster is slowest after a killed join, which is also when this read matters most.
         const stored = await readStoredNodes(run, olds.owner);
         const limit = "nodes" in stored && stored.pendingCreates.length > 0 ? Infinity : READ_CLUSTER_SECONDS;
         const readPatiently = <T>(action: (kube: Kube) => Promise<T>): Promise<T> =>
-            withCluster({ ...request, candidates }, Deadline.afterSeconds(shortTimeoutSeconds(inputs)), ({ kube }) =>
-                waitFor({
-                    stage: "inspecting the cluster",
-                    deadline: Deadline.afterSeconds(Math.min(inputs.timeouts.api, limit)),
-                    poll: async () => ({ done: await action(kube) }),
-                }),
+            withClusterOf(
+                node,
+                Deadline.afterSeconds(shortTimeoutSeconds(inputs)),
+                ({ kube }) =>
+                    waitFor({
+                        stage: "inspecting the cluster",
+                        deadline: Deadline.afterSeconds(Math.min(inputs.timeouts.api, limit)),
+                        poll: async () => ({ done: await action(kube) }),
+                    }),
+                { candidates },
             );
         const { traces, recentLocks } = await readPatiently((kube) => listTraces(kube, olds.owner));
         const mayBeBusy = recentLocks.length > 0 && run.program.intentOf(olds)?.phase !== "update";

@@ -2,11 +2,11 @@
 import { Deadline } from "../basics/deadline";
 import type { ClusterConnection } from "../cluster/helper";
 import { readCachedCluster } from "../cluster/snapshot-cache";
-import { withCluster } from "../cluster/with-cluster";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
 import { READ_CLUSTER_SECONDS } from "../operations/reconcile/probe-host";
-import { newNode, readOnlyRequestOf } from "../operations/reconcile/session";
+import { newNode } from "../operations/reconcile/session";
+import { withClusterOf } from "../operations/reconcile/with-cluster-of";
 import type { Run } from "../run/run";
 
 /** Connects through one of the controllers in `inputs`, and stays connected while `use` runs. */
@@ -15,9 +15,11 @@ export function withClusterFacts<T>(
     inputs: NodeInputs,
     use: (cluster: ClusterFacts, connection: ClusterConnection) => T | Promise<T>,
 ): Promise<T> {
-    const request = { ...readOnlyRequestOf(newNode(run, inputs, {})), unresponsiveHosts: run.unresponsiveHosts };
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
-    return withCluster(request, deadline, async (connection) =>
-        use(await readCachedCluster(connection, deadline), connection),
+    return withClusterOf(
+        newNode(run, inputs, {}),
+        deadline,
+        async (connection) => use(await readCachedCluster(connection, deadline), connection),
+        { unresponsiveHosts: run.unresponsiveHosts },
     );
 }

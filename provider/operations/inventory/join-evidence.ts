@@ -18,7 +18,6 @@ import { randomUUID } from "node:crypto";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
-import { withCluster } from "../../cluster/with-cluster";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { amendRecord, withRecordFields } from "../../lock/amended-records";
 import type { HostFacts } from "../../model/host";
@@ -26,7 +25,8 @@ import type { NodeInputs } from "../../model/inputs";
 import type { Run } from "../../run/run";
 import type { Operation } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
-import { newNode, readOnlyRequestOf } from "../reconcile/session";
+import { newNode } from "../reconcile/session";
+import { withClusterOf } from "../reconcile/with-cluster-of";
 import type { ReconcileRound } from "../reconcile/task";
 import { readStoredNodes } from "./lists";
 
@@ -61,7 +61,7 @@ export async function recordAsStored(run: Run, inputs: NodeInputs, outs: NodeOut
     const deadline = Deadline.afterSeconds(AMEND_SECONDS);
     const amend = async (): Promise<void> => {
         await requireEngine("recording the failed join");
-        await withCluster(readOnlyRequestOf(newNode(run, inputs, outs)), deadline, ({ kube }) =>
+        await withClusterOf(newNode(run, inputs, outs), deadline, ({ kube }) =>
             amendRecord(kube, lock, subject, { storedToken: outs.token }),
         );
     };

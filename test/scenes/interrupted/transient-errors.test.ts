@@ -255,6 +255,22 @@ describeScenes("a transient error", __filename, [
         },
     },
     {
+        title: "does not hide the join that a killed run has abandoned",
+        start: START,
+        async play(scene) {
+            scene.once(
+                ({ kind, host, detail }) => kind === "host" && host === "w3" && detail === "k0sworker runs",
+                scene.kill,
+            );
+            await scene.tryUp({ pools: { pool: "w1 w2 w3" } });
+            await scene.wait();
+            for (const host of ["c1", "c2", "c3"])
+                failOnce(scene, request(new RegExp(`^${host} GET .*/namespaces/kube-system$`)), 500);
+            await scene.up();
+            assert.deepEqual(scene.erased, ["w3"]);
+        },
+    },
+    {
         title: "is not awaited after Ctrl-C",
         start: START,
         async play(scene) {

@@ -1,0 +1,17 @@
+import type { Deadline } from "../../basics/deadline";
+import { inRetryScope } from "../../basics/retry-scope";
+import type { ClusterConnection } from "../../cluster/helper";
+import { type ClusterRequest, withCluster } from "../../cluster/with-cluster";
+import { retryScopeOf } from "./retry-scope";
+import { type ManagedNode, readOnlyRequestOf } from "./session";
+
+/** Connects to a node's cluster outside the reconcile loop, and repeats calls after transient errors as the loop does. */
+export function withClusterOf<T>(
+    node: ManagedNode,
+    deadline: Deadline,
+    action: (cluster: ClusterConnection) => Promise<T>,
+    overrides: Partial<ClusterRequest> = {},
+): Promise<T> {
+    const request = { ...readOnlyRequestOf(node), ...overrides };
+    return inRetryScope(retryScopeOf(node), () => withCluster(request, deadline, action));
+}
