@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { LockError } from "../../provider/basics/errors";
+import { ApiError, LockError } from "../../provider/basics/errors";
 import type { Kube } from "../../provider/adapters/kube";
 import { apiAway, FakeLeases } from "./fakes";
 import { anotherProcess, CONTROL_PLANE, isHeld, LockScene, Operation } from "./scene";
@@ -74,7 +74,9 @@ describe("the lock of a cluster", () => {
             const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 30 }));
             assert.equal(operation.ended, false);
             await scene.clock.advance(31_000);
-            assert.deepEqual(operation.failure, apiAway.withAddedAdvice("To allow more time, raise `timeouts.lock`."));
+            assert.ok(operation.failure instanceof ApiError);
+            assert.equal(operation.failure.message, "asking: 503\nTo allow more time, raise `timeouts.lock`.");
+            assert.deepEqual(operation.failure.details.timeoutsToRaise, ["timeouts.lock"]);
         });
 
         it("pauses between attempts and times out if another client always writes first", async () => {

@@ -49,12 +49,10 @@ export async function readPreviousControllers(
 
 /** A dropped node lists only the old controllers, which may reject its stored credentials. These have current ones. */
 function listSuccessors({ outputs }: Run, clusterId: string): ControllerAddress[] {
-    return outputs
-        .listNewControllers(clusterId)
-        .map(({ host, connection, hostKey }) => ({
-            host,
-            connection: { ...omitUndefined({ hostKey }), ...connection },
-        }));
+    return outputs.listNewControllers(clusterId).map(({ host, connection, hostKey }) => ({
+        host,
+        connection: { ...omitUndefined({ hostKey }), ...connection },
+    }));
 }
 
 /** The peer address is never encrypted. It may be private, and so lead to another machine: that requires a pinned key. */

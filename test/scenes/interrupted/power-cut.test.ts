@@ -22,7 +22,11 @@ describe("a controller whose power is cut in the middle of its removal", functio
             if (kind === "program" && detail === "service" && host === "c3" && !sim.memberNames().includes("c3"))
                 c3.powerOff();
         });
-        await assert.rejects(controller.delete(id, outs), { name: /^(Connection|Timeout)Error$/ });
+        // If time remains for a new round, that round refuses the unreachable host.
+        await assert.rejects(controller.delete(id, outs), {
+            name: /^(Connection|Timeout|Refused)Error$/,
+            message: /connect|unreachable/i,
+        });
         sim.onEvent(undefined);
         assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
         sim.getHost("w1").powerOff();
