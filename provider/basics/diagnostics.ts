@@ -5,6 +5,7 @@
  */
 import { readLogLevel, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
+import { fitSummary } from "./message";
 import { printable } from "./text";
 
 export interface ResourceRow {
@@ -39,8 +40,12 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
     const level = readLogLevel(process.env) ?? "normal";
     // With `--diff`, Pulumi prints info and warning messages without their resource, so the resource's name is added. A
     // log that shows progress puts the name last, because the row has little room for the text.
-    const withName = (text: string): string =>
-        defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
+    const [prefix, suffix] = defaultSeverity === "status" && level !== "debug" ? ["", ` [${name}]`] : [`${name}: `, ""];
+    const withName = (text: string, severity: Diagnostic["severity"]): string => {
+        if (severity === "status") return printable(text);
+        const named = printable(prefix + text);
+        return severity === "warning" ? fitSummary(named, printable(suffix)) : named + printable(suffix);
+    };
     return {
         line(text, minLevel = "normal", { isDestructive = false } = {}) {
             // The levels are "quiet", "normal" and "debug". `minLevel` is the least verbose level that shows the line.
@@ -50,11 +55,10 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
             // even at the level "quiet", such as the result of an operation.
             const severityUnlessWarning = minLevel === "quiet" || level === "debug" ? "info" : defaultSeverity;
             const severity = isDestructive ? "warning" : severityUnlessWarning;
-            const message = printable(severity === "status" ? text : withName(text));
-            send({ urn, severity, message }, () => fallbackLog.line(text, minLevel));
+            send({ urn, severity, message: withName(text, severity) }, () => fallbackLog.line(text, minLevel));
         },
         warn(text, stage) {
-            const message = printable(withName(withStage(text, stage)));
+            const message = withName(withStage(text, stage), "warning");
             send({ urn, severity: "warning", message }, () => fallbackLog.warn(text, stage));
         },
         status(text) {

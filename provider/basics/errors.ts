@@ -1,10 +1,11 @@
 /**
- * Error classes. A message consists of `<stage> on <host>: <what failed> (exit N)`, the last lines of output, and
- * advice. The error itself, not the code that catches it, determines whether a retry can help.
+ * Error classes. The summary of a message (message.ts) is `<stage> on <host>: <what failed> (exit N)`, and its evidence
+ * is the last lines of output. The error itself, not the code that catches it, determines whether a retry can help.
  */
 
 import type { Topic } from "./topics";
 import { documentPath } from "./docs-path";
+import { fitSummary, formatMessage } from "./message";
 import { firstLine, printable } from "./text";
 
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
@@ -18,7 +19,7 @@ export interface Effect {
     readonly effect: string;
 }
 
-/** Sentences, in the order in which they are printed. */
+/** The ways on, in the order in which they are printed. Each starts a line. */
 export type Advice = string | Effect | undefined | readonly Advice[];
 
 /**
@@ -38,7 +39,7 @@ export function nothingChangedNote(hasEarlierChanges: boolean): Effect {
 export interface Diagnosis {
     /** The stage in the error message; default `planning the operation`. */
     readonly stage?: string;
-    /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
+    /** One clause, e.g. `etcd would lose its quorum`. */
     readonly what: string;
     /** The supporting observations, one per line. */
     readonly evidence: readonly string[];
@@ -92,7 +93,7 @@ export abstract class MkeError extends Error {
             what,
             evidence,
             ...(topic && { topic }),
-            ...(advice.length > 0 && { advice: advice.join(" ") }),
+            ...(advice.length > 0 && { advice: adviceText(advice) }),
         };
     }
 
@@ -260,15 +261,15 @@ export function messageOf(error: unknown): string {
     return printable(error instanceof Error ? error.message : String(error));
 }
 
-/** The first line of the message, for logs. It omits command output and advice. */
+/** The whole summary of the message on one line, for logs. It omits command output and advice. */
 export function reasonOf(error: unknown): string {
-    return firstLine(messageOf(error));
+    return firstLine(error instanceof MkeError ? printable(summaryOf(error.details)) : messageOf(error));
 }
 
 export function adviceText(advice: Advice): string {
     return flattenAdvice(advice)
         .map((sentence) => (typeof sentence === "string" ? sentence : sentence.effect))
-        .join(" ");
+        .join("\n");
 }
 
 export function flattenAdvice(advice: Advice): (string | Effect)[] {
@@ -276,16 +277,19 @@ export function flattenAdvice(advice: Advice): (string | Effect)[] {
     return typeof advice === "string" || "effect" in advice ? [advice] : advice.flatMap(flattenAdvice);
 }
 
-function formatErrorMessage(details: ErrorDetails): string {
-    const { stage, host, what, exitCode, output, topic } = details;
-    const advice = adviceText(details.advice);
+function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
     const location = host === undefined ? stage : `${stage} on ${host}`;
-    const exitSuffix = exitCode === undefined ? "" : ` (exit ${exitCode})`;
-    const tail = lastLines(output ?? "", OUTPUT_LINES).map((line) => `  ${line}`);
-    const runbook = topic === undefined ? [] : [`Runbook: ${documentPath("runbook.md")}#${topic}`];
-    return printable(
-        [`${location}: ${what}${exitSuffix}`, ...tail, ...(advice ? [advice] : []), ...runbook].join("\n"),
-    );
+    return `${location}: ${what}${exitCode === undefined ? "" : ` (exit ${exitCode})`}`;
+}
+
+function formatErrorMessage(details: ErrorDetails): string {
+    const { output = "", advice, topic } = details;
+    const message = formatMessage({
+        what: summaryOf(details),
+        evidence: lastLines(output, OUTPUT_LINES),
+        advice: [adviceText(advice), topic && `Runbook: ${documentPath("runbook.md")}#${topic}`],
+    });
+    return fitSummary(printable(message));
 }
 
 function lastLines(text: string, count: number): string[] {

@@ -1,4 +1,5 @@
 import { type LogLevel, LEVELS } from "./log-levels";
+import { fitSummary } from "./message";
 import { printable } from "./text";
 
 /** The environment variable that sets the log level. Pulumi passes its environment on to the provider process. */
@@ -16,7 +17,10 @@ export interface Log {
      * always shown.
      */
     line(text: string, minLevel?: LogLevel, options?: LineOptions): void;
-    /** Shown at every level. `stage` is the title of the step that ended with this warning, if any. */
+    /**
+     * Shown at every level. `text` is one clause, or the result of `formatMessage`. `stage` is the title of the step that
+     * ended with this warning, if any.
+     */
     warn(text: string, stage?: string): void;
     /** Shows the current activity on the resource's row in Pulumi's display. Absent for plain text output. */
     status?(text: string): void;
@@ -28,9 +32,12 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = currentLevel(prefix, write),
 ): Log {
-    return textLog((text, minLevel = "normal") => {
-        if (LEVELS.indexOf(minLevel) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
-    });
+    return {
+        line(text, minLevel = "normal") {
+            if (LEVELS.indexOf(minLevel) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
+        },
+        warn: textLog((text) => write(fitSummary(printable(`${prefix}: ${text}`)))).warn,
+    };
 }
 
 /** A log for plain text output, which has no severities: a warning is a line with a label. */

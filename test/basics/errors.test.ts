@@ -50,7 +50,7 @@ describe("an error's message", () => {
     it("states what was changed in its message, but not in the diagnosis that a dry run reports", () => {
         const advice = ["Fix it.", nothingChangedNote(false)];
         const error = new RefusedError({ ...details, output: "one\ntwo\n", advice }).withAddedAdvice("Run again.");
-        assert.match(error.message, /\nFix it\. Nothing was changed on this node\. Run again\.$/);
+        assert.match(error.message, /\nFix it\.\nNothing was changed on this node\.\nRun again\.$/);
         const { stage, what } = details;
         assert.deepEqual(error.diagnosis, { stage, what, evidence: ["one", "two"], advice: "Fix it. Run again." });
     });

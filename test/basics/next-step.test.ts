@@ -32,7 +32,7 @@ describe("the general next step of an error", () => {
 
     it("follows a sentence that only states what has changed", () => {
         const error = new CommandError(details).withAddedAdvice(nothingChangedNote(false));
-        assert.match(withNextStep(error).message, /Nothing was changed on this node\. Fix the cause/);
+        assert.match(withNextStep(error).message, /Nothing was changed on this node\.\nFix the cause/);
     });
 
     it("is not added to advice, a runbook section, a refusal, an invalid input or a bug", () => {

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { describe, it } from "mocha";
+import { reasonOf, RefusedError } from "../../provider/basics/errors";
+import { prefixedLog } from "../../provider/basics/log";
+import { adviceToPaste, fitSummary, formatMessage } from "../../provider/basics/message";
+
+const CLAUSE = "etcd would have two healthy members of four, which is no majority of its voters";
+
+describe("the shape of a message", () => {
+    it("prints the summary, the evidence, and each way on, with the inputs to paste on their own lines", () => {
+        const message = formatMessage({
+            what: "a volume would be lost",
+            evidence: ["claim a/b", undefined, "claim a/c\non w1"],
+            advice: [adviceToPaste("To move it, add:", "drain: {", "}"), "", "Or keep the node."],
+        });
+        assert.deepEqual(message.split("\n"), [
+            "a volume would be lost",
+            "  claim a/b",
+            "  claim a/c",
+            "  on w1",
+            "To move it, add:",
+            "    drain: {",
+            "    }",
+            "Or keep the node.",
+        ]);
+    });
+
+    it("continues a long summary on the next line, at the end of a sentence or else of a clause", () => {
+        assert.equal(fitSummary(`${CLAUSE}. Start c2: ${CLAUSE}\nmore`), `${CLAUSE}.\n  Start c2: ${CLAUSE}\nmore`);
+        assert.equal(fitSummary(`${CLAUSE}: c2 and c3 ${CLAUSE}`, " [c1]"), `${CLAUSE}: [c1]\n  c2 and c3 ${CLAUSE}`);
+    });
+
+    it("keeps any summary of words within 160 characters, and loses no word", () => {
+        const word = fc.stringMatching(/^[A-Za-z(]{1,70}[.:,]?$/);
+        fc.assert(
+            fc.property(fc.array(word, { minLength: 1, maxLength: 80, size: "max" }), (words) => {
+                const [summary = "", ...rest] = fitSummary(words.join(" "), " [c1]").split("\n");
+                assert.ok(summary.length <= 160, summary);
+                assert.deepEqual([summary.replace(/ \[c1\]$/, ""), ...rest].join(" ").split(/ +/), words);
+            }),
+            { seed: 1 },
+        );
+    });
+
+    it("does not cut a word that exceeds the limit", () => {
+        const path = `/${"a".repeat(200)}`;
+        assert.equal(fitSummary(`cannot read ${path}`), `cannot read\n  ${path}`);
+        assert.equal(fitSummary(path), path);
+    });
+
+    it("applies the limit to errors and warnings, but quotes an error's whole summary as a reason", () => {
+        const what = `${CLAUSE}: ${CLAUSE}`;
+        const error = new RefusedError({ stage: "leaving", host: "10.0.0.1", what, advice: ["Wait.", "Or repair."] });
+        assert.equal(error.message, `leaving on 10.0.0.1: ${CLAUSE}:\n  ${CLAUSE}\nWait.\nOr repair.`);
+        assert.equal(reasonOf(error), `leaving on 10.0.0.1: ${what}`);
+        const lines: string[] = [];
+        prefixedLog("c1", (line) => void lines.push(line), "quiet").warn(what);
+        assert.deepEqual(lines, [`c1: warning: ${CLAUSE}:\n  ${CLAUSE}`]);
+    });
+});
