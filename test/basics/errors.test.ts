@@ -52,7 +52,7 @@ describe("an error's message", () => {
         const error = new RefusedError({ ...details, output: "one\ntwo\n", advice }).withAddedAdvice("Run again.");
         assert.match(error.message, /\nFix it\.\nNothing was changed on this node\.\nRun again\.$/);
         const { stage, what } = details;
-        assert.deepEqual(error.diagnosis, { stage, what, evidence: ["one", "two"], advice: "Fix it. Run again." });
+        assert.deepEqual(error.diagnosis, { stage, what, evidence: ["one", "two"], advice: "Fix it.\nRun again." });
     });
 
     it("gives a runbook path that is valid from the program's directory", () => {
