@@ -1,11 +1,30 @@
-/** Compares Pulumi with k0sctl at replacing all three controllers of a lab cluster behind a load balancer. */
+/**
+ * Compares Pulumi with k0sctl at replacing all three controllers of a lab cluster behind a load balancer. k0sctl creates
+ * both clusters, and Pulumi adopts its cluster with plain resources.
+ */
 import assert from "node:assert/strict";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { waitForStableNodes } from "../lab/checks";
 import { type Release, V1 } from "../lab/default-cluster";
-import { binaryIn, clusterProgram, type Layout } from "../lab/from-blank";
+import { binaryIn, type Layout } from "../lab/from-blank";
 import { listEtcdMembers } from "../lab/inspect";
-import { c1, c2, c3, c4, c5, c6, type Machine, runOn, w1 } from "../lab/machines";
+import {
+    c1,
+    c2,
+    c3,
+    c4,
+    c5,
+    c6,
+    CONTROLLER_FLAGS,
+    labKey,
+    type Machine,
+    PREFLIGHT,
+    runOn,
+    w1,
+    WORKER_FLAGS,
+} from "../lab/machines";
 import { ApiWriter } from "../lab/api-writer";
 import type { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
@@ -14,20 +33,23 @@ import { k0sctlSpec, upAndPrintStages, waitUntilAllReady } from "./installers";
 import { k0sctlApply } from "./k0sctl";
 import { repeat, secondsOf } from "./measure";
 import { withEngine } from "./setup";
-import { type Figure, median, notMeasured, ratio } from "./figures";
+import { type Figure, median, notMeasured, ratio, withoutGoal } from "./figures";
 
-/** The resources are keyed by position, so Pulumi replaces each controller with the machine that takes its place. */
-const OLD_LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], isKeyedByPosition: true };
+const OLD_LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1] };
 const NEW_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [c4, c5, c6] };
 const COMBINED_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [...OLD_LAYOUT.controllers, ...NEW_LAYOUT.controllers] };
 
 /** The highest acceptable multiples of k0sctl's times. */
-const GOALS = { seconds: 0.7, longestGap: 1 };
+const GOALS = { seconds: 0.6, longestGap: 1 };
 
 interface ReplacementSteps {
-    readonly bootstrap: () => Promise<unknown>;
+    /** Runs after the bootstrap, and is not timed. */
+    readonly prepare?: () => Promise<unknown>;
     readonly replace: () => Promise<unknown>;
 }
+
+/** Runs `k0sctl apply` for these machines, of which it resets those in `reset`. */
+type Apply = (layout: Layout, reset?: readonly Machine[]) => Promise<void>;
 
 export async function benchReplacement(runs: number): Promise<Figure[]> {
     const [k0s, k0sctl, cli] = [binaryIn("K0S_BINARY"), process.env["K0SCTL_BINARY"], findPulumi()];
@@ -38,9 +60,11 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
     const results = await withLab(async (folder) => {
         const cluster = { ...(await minimalCluster(folder, { nodeLocal: false })), layout: COMBINED_LAYOUT };
         const release = await cluster.releaseOf(k0s);
+        const apply: Apply = (layout, reset) => k0sctlApply(k0sctl, k0sctlSpec({ ...cluster, layout }, release, reset));
+        const measureSteps = (steps: ReplacementSteps) => measure(steps, apply, cluster, release);
         return repeat(runs, async () => ({
-            k0sctl: await measure(k0sctlSteps(k0sctl, cluster, release), cluster, release),
-            pulumi: await withEngine(cli, {}, (engine) => measure(pulumiSteps(engine, release), cluster, release)),
+            k0sctl: await measureSteps(k0sctlSteps(apply)),
+            pulumi: await withEngine(cli, {}, (engine) => measureSteps(pulumiSteps(engine, release))),
         }));
     });
     const pulumiRuns = results.map((run) => run.pulumi);
@@ -51,15 +75,34 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
             baselineName: "k0sctl apply",
             unit: "s",
         });
+    const eachRun = results.map(({ pulumi, k0sctl }) => `${(pulumi.seconds / k0sctl.seconds).toFixed(2)}×`);
     return [
         compare("replacing three controllers", "seconds"),
+        withoutGoal("the same, in each run", eachRun.join(", "), "k0sctl apply"),
         compare("longest gap between writes in the replacement", "longestGap"),
     ];
 }
 
 function pulumiSteps(engine: Engine, release: Release): ReplacementSteps {
-    const up = (layout: Layout) => upAndPrintStages(engine, clusterProgram(layout, release.k0s, V1), release);
-    return { bootstrap: () => up(OLD_LAYOUT), replace: () => up(NEW_LAYOUT) };
+    const up = (layout: Layout) => upAndPrintStages(engine, plainProgram(layout, release), release);
+    return { prepare: () => up(OLD_LAYOUT), replace: () => up(NEW_LAYOUT) };
+}
+
+/** The controllers are named by position, so Pulumi replaces each with the machine that takes its place. */
+function plainProgram({ controllers, workers }: Layout, { k0s }: Release): PulumiFn {
+    return async () => {
+        const cluster = { controllers: controllers.map(({ address }) => address) };
+        const connection = { user: "root", privateKey: await labKey() };
+        const shared = { ...V1, k0s, cluster, connection, preflight: PREFLIGHT };
+        for (const [index, { address }] of controllers.entries())
+            new MkeControllerNode(`controller-${index + 1}`, {
+                ...shared,
+                host: address,
+                installFlags: CONTROLLER_FLAGS,
+            });
+        for (const { name, address } of workers)
+            new MkeWorkerNode(name, { ...shared, host: address, installFlags: WORKER_FLAGS });
+    };
 }
 
 /**
@@ -67,11 +110,8 @@ function pulumiSteps(engine: Engine, release: Release): ReplacementSteps {
  * of six, etcd would lose its quorum. So k0sctl resets two controllers and then the third, and after each reset the
  * dead members are removed through a new controller.
  */
-function k0sctlSteps(k0sctl: string, cluster: BenchCluster, release: Release): ReplacementSteps {
-    const apply = (layout: Layout, reset?: readonly Machine[]): Promise<void> =>
-        k0sctlApply(k0sctl, k0sctlSpec({ ...cluster, layout }, release, reset));
+function k0sctlSteps(apply: Apply): ReplacementSteps {
     return {
-        bootstrap: () => apply(OLD_LAYOUT),
         async replace() {
             await apply(COMBINED_LAYOUT);
             for (const reset of [[c1, c2], [c3]]) {
@@ -89,11 +129,12 @@ function k0sctlSteps(k0sctl: string, cluster: BenchCluster, release: Release): R
 }
 
 /** Returns the seconds that the replacement took, and the longest time between two successful API writes. */
-function measure({ bootstrap, replace }: ReplacementSteps, cluster: BenchCluster, { k0s }: Release) {
+function measure({ prepare, replace }: ReplacementSteps, apply: Apply, cluster: BenchCluster, { k0s }: Release) {
     return onBlankMachines(cluster, async () => {
-        await bootstrap();
+        await apply(OLD_LAYOUT);
         await waitUntilAllReady({ ...cluster, layout: OLD_LAYOUT }, k0s);
         await waitForStableNodes(c1);
+        await prepare?.();
         const writer = await ApiWriter.start(c1, () => COMBINED_LAYOUT.controllers);
         const seconds = await secondsOf(async () => {
             await replace();
