@@ -19,7 +19,7 @@ import { adviseOnChanges } from "../decide/settings/write-outage";
 import { isInOutage, newWatch } from "../decide/settings/write-watch";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
-import { acceptDegradedCommand } from "../model/checks/health";
+import { acceptDegradedAdvice } from "../model/waivers";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import type { RestorePoint } from "../model/settings/restore-point";
@@ -206,7 +206,8 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     if (trial === undefined || settings === undefined || !mayBeCausedBySettings(harm)) return harm;
     const controllers = operation.peers.listControllers("queued");
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
-    const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)}${previewsLive(operation.inputs) ? "" : " with `--refresh`"}.`;
+    const command = previewsLive(operation.inputs) ? "pulumi up" : "pulumi up --refresh";
+    const waiver = acceptDegradedAdvice("To apply the settings without this check", hosts, command);
     // The next run starts at the first controller, which this annotation would block.
     const releaseTurn = (): Promise<void> => settleEffects(operation, "rolled-back");
     // The old settings are the ones that have broken the cluster.
@@ -214,7 +215,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
         if (trial.isUndo) await bestEffort(settleEffects(operation, "unrecovered"));
         await bestEffort(releaseTurn());
         return harm.withAddedAdvice(
-            `An earlier change of settings left the cluster like this, so nothing was rolled back. Another controller may still have that change: run ${recoveryCommand(operation.inputs)}. ${waiver}`,
+            `An earlier change of settings left the cluster like this, so nothing was rolled back.\nAnother controller may still have that change: run ${recoveryCommand(operation.inputs)}.\n${waiver}`,
         );
     }
     const ownInputs = inputsWithSettings(
@@ -226,7 +227,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     const { writeWatch: watch } = operation.progress;
     const rejectsWrites = isInOutage(watch);
     const nextStep = watch?.point.changes.length ? adviseOnChanges(watch.point) : "Correct or revert the edit.";
-    const advice = harm.message.includes(nextStep) ? "" : ` ${nextStep}`;
+    const advice = harm.message.includes(nextStep) ? "" : `\n${nextStep}`;
     const postponed: (() => Promise<void>)[] = [];
     const write = async (action: () => Promise<void>): Promise<unknown> =>
         rejectsWrites ? postponed.push(action) : action();
@@ -259,10 +260,10 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
     }
     const kept = ((await bestEffort(listProtectedCharts(operation))) ?? [])
         .filter(({ isEmpty }) => isEmpty)
-        .map(({ release }) => ` Also after a revert, ${describeKeptRelease(release)}.`);
-    if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(` ${ENCRYPTION_STAYS}`);
+        .map(({ release }) => `\nAlso after a revert, ${describeKeptRelease(release)}.`);
+    if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(`\n${ENCRYPTION_STAYS}`);
     return harm.withAddedAdvice(
-        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice}${watch?.isRestored ? "" : ` ${waiver}`}`,
+        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice}${watch?.isRestored ? "" : `\n${waiver}`}`,
     );
 }
 

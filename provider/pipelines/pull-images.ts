@@ -16,7 +16,7 @@ import { optionsOf } from "../model/options/defaults";
 import { redactToSingleLine } from "../model/options/secrets";
 import { type Operation, runsWorkloads } from "../stages/operation";
 import { loggedStage, type Outcome, stage, stageValue } from "../stages/stage";
-import { overrideCommand, policyOf } from "../stages/workloads/overrides";
+import { overrideAdvice, policyOf } from "../stages/workloads/overrides";
 import { findNodeWithImages, type PlannedPull, planPulls } from "../stages/workloads/plan-pulls";
 
 const PULL_STAGE = "pulling images";
@@ -168,7 +168,7 @@ function pullTimeoutError(operation: Operation, failing: readonly Pull[]): Timeo
         advice: [
             { effect: "No pod was evicted." },
             "Check that the image still exists, and the new machine's route and credentials to its registry. Then run again.",
-            `To evict the pods regardless, run ${overrideCommand(operation)}.`,
+            overrideAdvice(operation, "To evict the pods regardless"),
         ],
         topic: "workloads",
     });

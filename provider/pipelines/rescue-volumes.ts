@@ -15,7 +15,7 @@ import type { HostOperation } from "../stages/operation";
 import { finishMove } from "../stages/volumes/settle-moves";
 import { awaitMovedPods } from "../stages/volumes/switch-volumes";
 import { planVolumes } from "../stages/workloads/check-losses";
-import { overrideCommand, rescuePolicyOf } from "../stages/workloads/overrides";
+import { overrideAdvice, rescuePolicyOf } from "../stages/workloads/overrides";
 import { plannedMovesOf, recordWorkloads } from "../stages/workloads/record-workloads";
 import { copyVolumesAhead, switchToCopies } from "./relocate-replicas";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
@@ -37,9 +37,9 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         }
         // The revert of a replacement is a create, which adopts only a running node.
         const needsStart = operation.kind === "worker" && policy.kind === "replacement";
-        const revertAdvice = needsStart ? " Before you revert the change, run `k0s start` on the host." : "";
+        const revertAdvice = needsStart ? "\nBefore you revert the change, run `k0s start` on the host." : "";
         const advised = error.withAddedAdvice(
-            `The host is not erased, and the next run continues the move. Only if the data is no longer needed, run ${overrideCommand(operation)}.${revertAdvice}`,
+            `The host is not erased, and the next run continues the move.${revertAdvice}\n${overrideAdvice(operation, "Only if the data is no longer needed")}`,
         );
         throw await blameLostTargets(operation, advised);
     }

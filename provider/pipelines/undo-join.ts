@@ -12,7 +12,7 @@ import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
-import { overrideCommand } from "../stages/workloads/overrides";
+import { overrideAdvice } from "../stages/workloads/overrides";
 import { dryRunChecks } from "./checks";
 import { pipeline, step, type Steps } from "./pipeline";
 import { LOSSES_CHECK_NAME } from "./removal-checks";
@@ -44,7 +44,7 @@ const checkLossesOfRejoin = pipeline((operation: HostOperation, node: NodeObject
     step(checkLossesOfRebuild, node, {
         kind: "replacement",
         verdict: "it cannot join again",
-        advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
+        advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host.\n${overrideAdvice(operation, "Back the data up. After that")}`,
     }),
 );
 

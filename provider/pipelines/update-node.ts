@@ -9,7 +9,7 @@ import { bestEffort } from "../basics/best-effort";
 import { MkeError } from "../basics/errors";
 import { causesDisruption, withoutRepairs } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { acceptDegradedAdvice } from "../model/checks/health";
+import { acceptNodeAdvice } from "../model/waivers";
 import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
@@ -92,13 +92,13 @@ function withResumeAdvice(
     const resumeAdvice = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
     let error = cause;
     if (work.includes("upgrade"))
-        error = cause.withAddedAdvice(`${resumeAdvice} ${revertUpgradeAdvice(operation)}`, "upgrade-failed");
+        error = cause.withAddedAdvice(`${resumeAdvice}\n${revertUpgradeAdvice(operation)}`, "upgrade-failed");
     else if (work.includes("maintenance"))
-        error = cause.withAddedAdvice(`${resumeAdvice} ${UNDO_MAINTENANCE_ADVICE}`, "maintenance-failed");
+        error = cause.withAddedAdvice(`${resumeAdvice}\n${UNDO_MAINTENANCE_ADVICE}`, "maintenance-failed");
     // A failure of new settings has advice of its own, and replacing the node would not help.
     else if (work.includes("restart") && cause.topic !== "k0s-settings") error = cause.withAddedAdvice(resumeAdvice);
     if (cause.topic === "workloads") return cause.withAddedAdvice(resumeAdvice);
-    return cause.topic === "system-pods" ? error.withAddedAdvice(acceptDegradedAdvice(nodeName)) : error;
+    return cause.topic === "system-pods" ? error.withAddedAdvice(acceptNodeAdvice(nodeName)) : error;
 }
 
 function revertUpgradeAdvice({ kind, clusterFacts }: HostOperation): string {

@@ -30,7 +30,7 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "../deci
 import type { ClusterFacts, WipedNode } from "../model/cluster";
 import { optionsOf } from "../model/options/defaults";
 import type { NodeInputs } from "../model/inputs";
-import { removeUnreachableCommand } from "../model/program/intent";
+import { permitRemovalAdvice } from "../model/waivers";
 import { isTargeted } from "../model/program/pulumi-command";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { replacementContextOf, replacesRemovedDeadNode } from "../operations/reconcile/remove-dead";
@@ -133,8 +133,8 @@ function failOnLateRebuild(context: LivePreviewContext, node: BlockedNode, step:
     const late = listLateRebuilds(context, node);
     if (late.length === 0) return;
     const hosts = late.map(({ host }) => host);
-    const command = `${removeUnreachableCommand([...unreachableHostsFromEnv(), ...hosts])} --refresh`;
-    const advice = `Run \`${command}\`, which removes the wiped etcd member first.`;
+    const listed = [...unreachableHostsFromEnv(), ...hosts];
+    const advice = permitRemovalAdvice("To remove the wiped etcd member first", listed, "--refresh");
     context.report.fail(`the ${step}`, node.inputs.host, { ...refuseLateRebuilds(late), advice });
 }
 

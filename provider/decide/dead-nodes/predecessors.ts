@@ -8,17 +8,12 @@
  * A dead controller also blocks the delete of a healthy controller. That delete uses this file too, with the healthy
  * controller in the place of the "joining node".
  */
+import { permitRemovalAdvice } from "../../model/waivers";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
-import {
-    type DepartingNode,
-    findKeyInComponent,
-    type Lifecycle,
-    type ListedHost,
-    removeUnreachableCommand,
-} from "../../model/program/intent";
+import { type DepartingNode, findKeyInComponent, type Lifecycle, type ListedHost } from "../../model/program/intent";
 import { areInSameStack } from "../../model/program/owner";
 import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { findNodeAndMember, statusOf } from "./dead-nodes";
@@ -263,8 +258,11 @@ function adviceOnDeadControllers(context: ReplacementContext, cluster: ClusterFa
         const option = findProtectingOption(node);
         if (option === undefined) continue;
         return (
-            `${node.host} is not removed because its resource has the option ${option}. To replace it, restore its address ` +
-            `in the program, drop the option and run \`${removeUnreachableCommand([node.host])}\`; then repeat this change.`
+            `${node.host} is not removed because its resource has the option ${option}.\n` +
+            permitRemovalAdvice("To replace it, restore its address in the program and drop the option. After that", [
+                node.host,
+            ]) +
+            "\nThen repeat this change."
         );
     }
     return nodes.length === 0 ? undefined : removeUnreachableAdvice(nodes, context);
@@ -275,6 +273,6 @@ export function removeUnreachableAdvice(
     { removeUnreachableHosts }: Pick<ReplacementContext, "removeUnreachableHosts">,
 ): string {
     const hosts = nodes.map(({ host }) => host);
-    const command = removeUnreachableCommand([...removeUnreachableHosts, ...hosts]);
-    return `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, or if they were erased, run \`${command}\`.`;
+    const purpose = `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, or if they were erased`;
+    return permitRemovalAdvice(purpose, [...removeUnreachableHosts, ...hosts]);
 }

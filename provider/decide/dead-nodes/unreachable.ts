@@ -2,16 +2,16 @@ import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { haveCommonAddress } from "../../model/addresses";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { LOST_IN_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 
 function unreachableAdvice(host: string): string {
-    return (
-        "Run again once the host is reachable. If its machine is gone for good, run " +
-        `\`${removeUnreachableCommand([host])}\`. The variable takes a comma-separated list of hosts, and ` +
-        "works with `pulumi destroy` too. To permit this in future, set " +
-        '`onUnreachable: "remove-from-cluster"` on the component or resource.'
-    );
+    return [
+        "Run again once the host is reachable.",
+        permitRemovalAdvice("If its machine is gone for good", [host]),
+        "The variable takes a comma-separated list of hosts, and works with `pulumi destroy` too.",
+        'To permit this in future for every unreachable host, set `onUnreachable: "remove-from-cluster"` on the component or resource.',
+    ].join("\n");
 }
 
 /** The user declared the host gone for good in `pulumi-mke restore --gone`. */

@@ -6,7 +6,7 @@ import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
 import { type ClusterFacts, type NodeObject, tryParseMemberId, type WipedNode } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { buildNodeUrn } from "../../model/program/owner";
 import type { Impact } from "../../model/rollout/impact";
 
@@ -38,7 +38,11 @@ export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNode
     const hosts = wipedNodes.filter(({ memberId }) => memberId !== undefined).map(({ host }) => host);
     // etcd admits no member while another one is down, so two wiped members block each other's rebuilds.
     if (hosts.length > 1)
-        return `k0s was wiped from ${names}: run \`${removeUnreachableCommand(hosts)} --refresh\`, which removes the wiped etcd members and rebuilds the nodes.`;
+        return permitRemovalAdvice(
+            `k0s was wiped from ${names}. To remove the wiped etcd members and rebuild the nodes`,
+            hosts,
+            "--refresh",
+        );
     return (
         `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change. ` +
         `If Pulumi runs this step before the rebuild, as with \`dependsOn\`, first run \`${rebuildCommand(wipedNodes)}\`.`

@@ -1,7 +1,7 @@
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { type Refusal, refuse } from "../plans/refusal";
 import { describeMember } from "../health/cluster-health";
 
@@ -33,7 +33,10 @@ export function refuseMovedController(
             "broken-installation",
         ),
         advice:
-            `Give the machine ${previousAddresses} again, restart k0s on it, and use that address in the program. To keep the new address ` +
-            `instead, reset the host, which erases it, and run \`${removeUnreachableCommand(member.peerHosts)}\`: it then joins as a new member.`,
+            `Give the machine ${previousAddresses} again, restart k0s on it, and use that address in the program.\n` +
+            permitRemovalAdvice(
+                "To join as a new member at the new address instead, reset the host, which erases it. After that",
+                member.peerHosts,
+            ),
     };
 }

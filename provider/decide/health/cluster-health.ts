@@ -8,7 +8,7 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { findGhostReason } from "../../model/membership/ghost";
 import { isNodeOfMember } from "../../model/membership/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
@@ -141,9 +141,11 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
 function deadControllerAdvice({ members }: ClusterFacts): string {
     const hosts = members.filter(({ health }) => health !== "healthy").flatMap(({ peerHosts }) => peerHosts);
     return (
-        `${REMOVE_BEFORE_JOIN_ADVICE} ` +
-        "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the " +
-        `program; then run \`${removeUnreachableCommand(hosts)}\`.`
+        `${REMOVE_BEFORE_JOIN_ADVICE}\n` +
+        permitRemovalAdvice(
+            "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the program. After that",
+            hosts,
+        )
     );
 }
 

@@ -15,7 +15,7 @@ import {
     TOKEN_ANNOTATION,
 } from "../../model/membership/node-identity";
 import { findNodeByName } from "../../model/membership/node-lookup";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { areInSameStack, parseOwner } from "../../model/program/owner";
 import { asString } from "../../model/raw-object";
 import type { UnreadableState } from "../../model/program/stack-state";
@@ -158,7 +158,7 @@ function judgeProof(
     // A killed create stays pending even if Pulumi has stored its retry.
     const isOtherCreate = record.createToken !== undefined && !pendingTokens.includes(record.createToken);
     if (pendingCreate !== undefined && !isOtherCreate) return "sufficient";
-    const advice = `If its machine is gone for good, run \`${removeUnreachableCommand([host])} --refresh\`.`;
+    const advice = permitRemovalAdvice("If its machine is gone for good", [host], "--refresh");
     return isInCluster ? { what: WITHOUT_PENDING_CREATE, advice } : "none";
 }
 

@@ -5,7 +5,7 @@
  */
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
-import { acceptDegradedCommand } from "../../model/checks/health";
+import { acceptDegradedAdvice } from "../../model/waivers";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { optionsOf } from "../../model/options/defaults";
 import { isServing } from "../dead-nodes/dead-nodes";
@@ -35,9 +35,9 @@ export function refuseWhileCloudInitRuns(facts: Facts, acceptedNodes: readonly s
 }
 
 export function adviseOnCloudInit(inputs: NodeInputs, acceptedNodes: readonly string[]): string {
-    return (
-        `Run \`pulumi up\` again once \`cloud-init status\` reports that it is done, or raise \`timeouts.connect\` (${inputs.timeouts.connect} s). ` +
-        `If the user data never ends or waits for k0s, run ${acceptDegradedCommand([...acceptedNodes, inputs.host])}, and list all such new hosts, separated by commas. ` +
-        "That waives their health checks, and gives up no volume."
-    );
+    return [
+        `Run \`pulumi up\` again once \`cloud-init status\` reports that it is done, or raise \`timeouts.connect\` (${inputs.timeouts.connect} s).`,
+        acceptDegradedAdvice("If the user data never ends or waits for k0s", [...acceptedNodes, inputs.host]),
+        "List all such new hosts, separated by commas. The old nodes stay protected unless you list them too.",
+    ].join("\n");
 }

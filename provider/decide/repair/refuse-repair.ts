@@ -4,7 +4,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
 import { summarizeDrift } from "../../model/drift-sentences";
-import { removeUnreachableCommand } from "../../model/program/intent";
+import { permitRemovalAdvice } from "../../model/waivers";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { type Refusal, refuse } from "../plans/refusal";
 import { type Facts, hasPartialChanges } from "../tasks/facts";
@@ -23,8 +23,11 @@ export function unreachableDrift({
 
 export function unreachableHostAdvice(host: string): string {
     return (
-        "Run again once SSH works. If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
-        `run \`${removeUnreachableCommand([host])}\`.`
+        "Run again once SSH works.\n" +
+        permitRemovalAdvice(
+            "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program. After that",
+            [host],
+        )
     );
 }
 

@@ -2,10 +2,11 @@
  * A worker keeps the API address with which it joined. A run redirects only its own workers, and Pulumi deletes a
  * replaced load balancer at the end of that run (safety.md 39).
  */
+import { allowSettingsAdvice } from "../../model/waivers";
 import { shortList } from "../../basics/text";
 import { type HostPort, formatHostPort, haveCommonAddress, isSameServer } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { ALLOW_SETTINGS_ENV, EXTERNAL_ADDRESS, isBelowAny } from "../../model/settings/table";
+import { EXTERNAL_ADDRESS, isBelowAny } from "../../model/settings/table";
 import { isAddressOfOneController } from "../api-access/stranded-workers";
 import { nodesThatCount, unmanagedWorkers } from "../health/other-nodes";
 import { joinAddressOf } from "../join/plan-join-token";
@@ -76,6 +77,9 @@ export function mayLeaveWorkersBehind(
     );
 }
 
-export const ADDRESS_CHANGE_ADVICE =
-    "Keep the old load balancer in the program, next to the new one, and run " +
-    `\`${ALLOW_SETTINGS_ENV}=${EXTERNAL_ADDRESS} pulumi up\`. Then replace these workers, and delete the old balancer last.`;
+export const ADDRESS_CHANGE_ADVICE = [
+    allowSettingsAdvice("Keep the old load balancer in the program, next to the new one. With both in place", [
+        EXTERNAL_ADDRESS,
+    ]),
+    "Then replace these workers, and delete the old balancer last.",
+];

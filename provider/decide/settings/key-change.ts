@@ -1,7 +1,8 @@
 /** Decides whether a controller's new encryption keys keep every stored value readable (safety.md 39). */
+import { formatMessage } from "../../basics/message";
 import { isDeepStrictEqual } from "node:util";
 import { formatCount, shortList } from "../../basics/text";
-import { acceptDegradedCommand } from "../../model/checks/health";
+import { acceptDegradedAdvice } from "../../model/waivers";
 import {
     type EncryptionKey,
     type EncryptionKeys,
@@ -104,11 +105,11 @@ export function adviseOnDroppedKeys(dropped: readonly DroppedKey[], uninspected:
     const waiver =
         uninspected.length === 0
             ? ""
-            : ` ${shortList(uninspected)} could not be inspected; if it no longer writes with such a key, run ${acceptDegradedCommand(uninspected)}.`;
+            : `\n${acceptDegradedAdvice(`${shortList(uninspected)} could not be inspected. If it no longer writes with such a key`, uninspected)}`;
     const keep = dropped.some(({ key }) => key === IDENTITY_PROVIDER)
         ? "Keep these keys in the file, and `identity: {}` as the last provider; give a new secret a new name."
         : "Keep these keys in the file; give a new secret a new name.";
-    return `${keep} A key can go once all controllers have restarted with another first key, and all objects have been rewritten.${waiver}`;
+    return `${keep}\nA key can go once all controllers have restarted with another first key, and all objects have been rewritten.${waiver}`;
 }
 
 /** A warning for each first key of `next` that one of the `others` cannot read with yet. */
@@ -121,7 +122,11 @@ export function warnOfUnknownFirstKeys(next: EncryptionKeys, others: readonly Se
             .map(({ name }) => name)
             .sort();
         if (names.length === 0) return [];
-        return `${first.name} is the first key for ${resource}, but is not loaded on ${shortList(names)}: until they restart, they cannot read what this controller writes. To avoid that, add the key in second place first`;
+        return formatMessage({
+            what: `${first.name} is the first key for ${resource}, but is not loaded on ${shortList(names)}`,
+            evidence: "Until they restart, they cannot read what this controller writes.",
+            advice: "To avoid that, add the key in second place first.",
+        });
     });
 }
 

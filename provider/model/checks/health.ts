@@ -2,7 +2,6 @@
  * The names of a node's health checks (safety.md 36). They are stored on hosts and in annotations. The "probe pod" is a
  * short-lived pod that pulumi-mke starts on the Node to test it.
  */
-import { shellQuoteIfNeeded } from "../../basics/shell";
 import { objectOrEmpty, isObject } from "../raw-object";
 
 export const HEALTH_CHECK = {
@@ -70,13 +69,5 @@ export function isNodeHealth(value: unknown): value is NodeHealth {
     );
 }
 
-/** An environment variable with the hosts or Node names whose failed checks only cause a warning. */
+/** An environment variable with the hosts or Node names whose checks are waived. waivers.ts lists what that gives up. */
 export const ACCEPT_DEGRADED_ENV = "PULUMI_MKE_ACCEPT_DEGRADED";
-
-export function acceptDegradedCommand(names: readonly string[], command = "pulumi up"): string {
-    return `\`${ACCEPT_DEGRADED_ENV}=${shellQuoteIfNeeded([...new Set(names)].join(","))} ${command}\``;
-}
-
-export function acceptDegradedAdvice(nodeName: string): string {
-    return `To accept the node as it is, run ${acceptDegradedCommand([nodeName])}.`;
-}

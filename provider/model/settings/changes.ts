@@ -3,14 +3,13 @@ import { isIPv6 } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { shellQuoteIfNeeded } from "../../basics/shell";
+import { allowSettingsAdvice } from "../waivers";
 import { containsCidr } from "../checks/pod-network";
 import type { Drift } from "../drift";
 import { listDriftedFields } from "./declared-values";
 import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
     AGENT_PORT,
-    ALLOW_SETTINGS_ENV,
     DEFAULT_VALUES,
     LOCAL_BALANCER_ENABLED,
     type SettingEffect,
@@ -161,13 +160,12 @@ export function refuseFixedSettings(
     const fixed = changes.filter(({ effect, isUncertain }) => effect === "fixed" && isUncertain !== true);
     const refused = fixed.filter(({ name }) => !isBelowAny(name, permitted));
     if (refused.length === 0) return undefined;
-    const names = shellQuoteIfNeeded(fixed.map(({ name }) => name).join(","));
+    const names = fixed.map(({ name }) => name);
     return {
         stage: "comparing k0s settings",
-        what: refused
-            .map(({ name, note = "" }) => `${name} cannot be changed in a running cluster: ${note}`)
-            .join("; "),
-        advice: `Give it the value that the cluster has. For a planned migration, run \`${ALLOW_SETTINGS_ENV}=${names} pulumi up\`.`,
+        what: `${refused.map(({ name }) => name).join(", ")} cannot be changed in a running cluster`,
+        output: refused.map(({ name, note = "" }) => `${name}: ${note}`).join("\n"),
+        advice: ["Give it the value that the cluster has.", allowSettingsAdvice("For a planned migration", names)],
         topic: "k0s-settings",
     };
 }

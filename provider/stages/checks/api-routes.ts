@@ -11,7 +11,7 @@ const STAGE = "checking the routes to the API";
 const SETTLE_TIME = 60_000;
 
 const ACCEPT_ADVICE =
-    "To remove it anyway, set `allowStrandedWorkers: true` on it; the run then redirects no worker either.";
+    "To remove it anyway, set `allowStrandedWorkers: true` on it. Workers may then lose the API, and the run redirects none.";
 export const STORE_SETTING_ADVICE =
     "This delete uses the stored setting, so first store it with a `pulumi up` that keeps this controller and its machine.";
 

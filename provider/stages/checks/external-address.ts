@@ -67,7 +67,7 @@ const COVERAGE_PROBLEMS: Record<Exclude<Coverage, "covered" | "elsewhere">, stri
 
 const REGISTER_ADVICE =
     "Register the other controllers with the load balancer and check their health there, then run the command again. " +
-    "To remove this one anyway, set `allowStrandedWorkers: true`.";
+    "To remove this one anyway, set `allowStrandedWorkers: true`. Workers may then lose the API, and the run redirects none.";
 const FAILOVER_TEST_WARNING =
     "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
     `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;

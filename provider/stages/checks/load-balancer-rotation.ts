@@ -10,12 +10,13 @@
  * such a controller can be expected to receive traffic after its restart. A failover balancer, for example, may stay
  * with c2 after c1 has returned.
  */
+import { acceptNodeAdvice } from "../../model/waivers";
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { hasResponse, isInRotation, respondingMembers } from "../../decide/api-access/external-address";
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
-import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/checks/health";
+import { markAllPassed, HEALTH_CHECK, type NodeHealth } from "../../model/checks/health";
 import { balancerHookOf } from "../hooks";
 import { requiredHealthOf } from "../node/node-host";
 import type { HostOperation } from "../operation";
@@ -60,7 +61,7 @@ export const waitForBalancerRotation = onlyIf(
                 host: operation.inputs.host,
                 deadline,
                 interval: 2000,
-                advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.${balancerHookOf(operation)}\`. ${acceptDegradedAdvice(operation.nodeName)}`,
+                advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.${balancerHookOf(operation)}\`.\n${acceptNodeAdvice(operation.nodeName)}`,
                 poll: () =>
                     HEALTH_CHECK.balanced in requiredHealthOf(operation)
                         ? probeRotation(operation)

@@ -153,7 +153,7 @@ function mayRemoveLeader({ clusterFacts, inputs, departures }: HostOperation): b
 
 function requireNoFixedChange(operation: HostOperation, changes: readonly SettingChange[]): void {
     const refusal = refuseFixedSettings(changes, operation.permittedSettings);
-    if (refusal !== undefined) throw settingsRefusal(operation, refusal.what, { advice: refusal.advice });
+    if (refusal !== undefined) throw settingsRefusal(operation, refusal.what, refusal);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { allowSettingsAdvice } from "../../model/waivers";
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
@@ -6,7 +7,7 @@ import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edit
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { FileFindings } from "../../model/machine/next-start";
 import { describeDrift } from "../../model/drift-sentences";
-import { ALLOW_SETTINGS_ENV, isBelowAny } from "../../model/settings/table";
+import { isBelowAny } from "../../model/settings/table";
 import type { HostOperation } from "../operation";
 import { hostRefusal } from "../refusal";
 import type { RunningNode } from "./files-in-use";
@@ -35,8 +36,9 @@ export async function requireNoFixedEdit(
     if (names.every((name) => isBelowAny(name, operation.permittedSettings))) return;
     throw hostRefusal(operation, {
         stage: "checking the next start of k0s",
-        what: `k0s would not come back as it was: ${names.map(describeEdit).join("; ")}`,
-        advice: `Restore the value from ${RUNTIME_CONFIG}. For a planned migration, run \`${ALLOW_SETTINGS_ENV}=${names.join(",")} pulumi up\`.`,
+        what: "k0s would not come back as it was",
+        output: names.map(describeEdit).join("\n"),
+        advice: [`Restore the value from ${RUNTIME_CONFIG}.`, allowSettingsAdvice("For a planned migration", names)],
         topic: "k0s-settings",
     });
 }

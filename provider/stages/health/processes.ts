@@ -6,7 +6,7 @@ import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { listComponentErrors } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
-import { acceptDegradedAdvice } from "../../model/checks/health";
+import { acceptNodeAdvice } from "../../model/waivers";
 import type { HostFacts, SupervisedProcess } from "../../model/host";
 import { requireSettledSuccessor } from "../checks/new-host";
 import { isHealthWaived } from "../node/node-host";
@@ -66,7 +66,7 @@ async function failingProcessError(
         output: errors.map((line) => redactComponentMessage(line, inputs)).join("\n"),
         advice: [
             "Correct its arguments in `k0sConfig`; set one to `null` to remove it from k0s.yaml.",
-            acceptDegradedAdvice(nodeName),
+            acceptNodeAdvice(nodeName),
         ],
         topic: "k0s-settings",
     });

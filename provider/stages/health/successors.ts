@@ -33,7 +33,7 @@ import { redactToSingleLine } from "../../model/options/secrets";
 import type { SystemPod } from "../../model/checks/system-pods";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
-import { overrideCommand } from "../workloads/overrides";
+import { overrideAdvice } from "../workloads/overrides";
 import { measureNetwork, readSteadySystemFacts, readSystemFacts, healthFromStatuses } from "./measure";
 import type { NodeUnderTest } from "./traffic";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
@@ -149,7 +149,7 @@ function successorNotReadyError(
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
             `Fix ${nameList} and run \`pulumi up --refresh\`, or revert the change.`,
-            `To accept ${nameList} regardless, run ${overrideCommand(operation, unreadySuccessors)}.`,
+            overrideAdvice(operation, `To accept ${nameList} regardless`, unreadySuccessors),
         ],
         topic: "system-pods",
     });

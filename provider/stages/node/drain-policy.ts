@@ -8,7 +8,7 @@ import { type Outcome, withWarning } from "../stage";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
-import { erasurePolicyOf, overrideCommand, blockedMoveAdvice } from "../workloads/overrides";
+import { erasurePolicyOf, overrideAdvice, blockedMoveAdvice } from "../workloads/overrides";
 import type { PodFilter } from "./drain-round";
 import { waitFor, type WaitOptions } from "../../basics/deadline";
 
@@ -39,7 +39,7 @@ export async function withDrainPolicy(
         const movingClaims = plannedMovesOf(operation).flatMap(({ claims }) => claims.map(qualifiedName));
         const wayOut = remainingPods.flatMap(claimsOf).some((claim) => movingClaims.includes(claim))
             ? blockedMoveAdvice(operation)
-            : `To erase it regardless, run ${overrideCommand(operation)}.`;
-        throw error.withAddedAdvice(`The node stays, because ${reason}. ${wayOut}`, "workloads");
+            : overrideAdvice(operation, "To erase it regardless");
+        throw error.withAddedAdvice(`The node stays, because ${reason}.\n${wayOut}`, "workloads");
     }
 }

@@ -7,7 +7,7 @@ import { LOCK_NAMESPACE } from "../../lock";
 import { parseQualifiedName } from "../../model/drains/workloads";
 import { nodeKindOf } from "../../model/inputs";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
-import { editAdvice, overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
+import { editAdvice, overrideAdvice, type PolicyContext, timeoutAdvice } from "./overrides";
 
 const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
@@ -120,7 +120,7 @@ function waysPast(
             ...fixes,
         ];
     if (otherLosses.some(({ kind }) => kind === "last-copy")) return [...fixes];
-    if (volumes.length === 0) return [...fixes, `To continue regardless, run ${overrideCommand(operation)}.`];
+    if (volumes.length === 0) return [...fixes, overrideAdvice(operation, "To continue regardless")];
     // With a rule, waiving the other nodes would also give up the databases that it could have moved.
     const nodeNames = [
         operation.nodeName,
@@ -129,7 +129,11 @@ function waysPast(
     return [
         ...volumeAdvice(operation, volumes),
         ...fixes,
-        `Only if their data is no longer needed, give up the volumes of ${shortList(nodeNames)} with ${overrideCommand(operation, nodeNames)}.`,
+        overrideAdvice(
+            operation,
+            `Only if their data is no longer needed, give up the volumes of ${shortList(nodeNames)}. To do so`,
+            nodeNames,
+        ),
     ];
 }
 

@@ -1,6 +1,6 @@
 /** The protection that applies to an operation, and the advice on how to get past it. */
 import { type Policy, protectsWorkloads } from "../../decide/workloads/protection";
-import { acceptDegradedCommand } from "../../model/checks/health";
+import { acceptDegradedAdvice } from "../../model/waivers";
 import { isHealthWaived } from "../node/node-host";
 import type { Operation } from "../operation";
 
@@ -44,15 +44,17 @@ export function removalPolicyOf(operation: PolicyContext): Policy {
 }
 
 /**
- * The command that waives the checks for the nodes in `names`, to suggest in an error. The command repeats the nodes
+ * The advice to waive the checks for the nodes in `names`, and what that gives up. The command repeats the nodes
  * that `PULUMI_MKE_ACCEPT_DEGRADED` already lists, so that their checks stay waived.
  */
-export function overrideCommand(
+export function overrideAdvice(
     { acceptedDegradedNodes, nodeName, handover }: PolicyContext,
+    purpose: string,
     names: readonly string[] = [nodeName],
 ): string {
     // A printed `pulumi destroy` without the user's `--target` would remove every node.
-    return acceptDegradedCommand(
+    return acceptDegradedAdvice(
+        purpose,
         [...acceptedDegradedNodes, ...names],
         handover?.partialDestroy && "<the same command>",
     );
@@ -80,9 +82,13 @@ export function editAdvice({ handover }: PolicyContext, edit: string): string {
 
 export function blockedMoveAdvice(operation: PolicyContext): string {
     const edit = editAdvice(operation, "set `drain.deleteBlockedPodsAfter`");
-    return `A volume moves only once its pod has stopped. If a disruption budget holds the pod, relax it or ${edit}.`;
+    return `A volume moves only once its pod has stopped.\nIf a disruption budget holds the pod, relax it or ${edit}.`;
 }
 
-export function recoveryAdvice(operation: PolicyContext): string {
-    return `Fix these pods, or ${timeoutAdvice(operation)} if they only need longer. To continue without them, run ${overrideCommand(operation)}.`;
+export function recoveryAdvice(operation: PolicyContext): string[] {
+    return [
+        "Fix these pods.",
+        `If they only need longer, ${timeoutAdvice(operation)}.`,
+        overrideAdvice(operation, "To continue without them"),
+    ];
 }
