@@ -211,7 +211,7 @@ function refuseQuorumRisk(situation: ReachableSituation, { steps, undo }: AddOut
     if (quorumDecision.ok) return undefined;
     const leaveAdvice = quorumDecision.isLimit ? [] : manualLeaveAdvice(situation.cluster);
     const isRebuildDue = !quorumDecision.isLimit && members.some(({ id }) => isWipedMember(id, situation.cluster));
-    const advice = [isRebuildDue ? rebuildAdvice(situation.cluster) : quorumDecision.advice, ...leaveAdvice].join(" ");
+    const advice = [isRebuildDue ? rebuildAdvice(situation.cluster) : quorumDecision.advice, ...leaveAdvice].join("\n");
     const refusal = { ...refuse(quorumDecision.why, members.map(describeMemberHealth), "quorum"), advice };
     // `isLimit` means that `maxControllers` would be exceeded.
     return quorumDecision.isLimit ? { ...refusal, failsWithoutWaiting: true } : refusal;

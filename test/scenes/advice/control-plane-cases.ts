@@ -46,7 +46,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
             await site.up({ hosts: FIVE.slice(0, 3).map(site.address) });
             await powerOffFirst(site);
             const args = { hosts: [site.address("c3")] };
-            const command = /`PULUMI_MKE_REMOVE_UNREACHABLE=(\S+) pulumi up`/;
+            const command = /PULUMI_MKE_REMOVE_UNREACHABLE=(\S+) pulumi up$/m;
             const [, hosts] = command.exec(await site.refused(args, command)) ?? [];
             assert.equal(site.sim.members().length, 3);
             await site.converge(args, ["c3"], { env: { PULUMI_MKE_REMOVE_UNREACHABLE: hosts } });

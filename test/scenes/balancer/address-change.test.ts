@@ -43,7 +43,7 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             assert.match(await previewUnknownAddress(scene, { host: UNKNOWN }), LEFT_BEHIND);
             assert.match(await scene.preview(NEW_BALANCER), LEFT_BEHIND);
             assert.match(await scene.preview({ ...NEW_BALANCER, cp: "c2" }), LEFT_BEHIND);
-            const [, variable = "", value] = /`(\w+)=(\S+) pulumi up`/.exec(await scene.tryUp(NEW_BALANCER)) ?? [];
+            const [, variable = "", value] = /(\w+)=(\S+) pulumi up$/m.exec(await scene.tryUp(NEW_BALANCER)) ?? [];
             const options = { env: { [variable]: value } };
             assert.equal(await scene.preview(NEW_BALANCER, options), "");
             await scene.up(NEW_BALANCER, options);

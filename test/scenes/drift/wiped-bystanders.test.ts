@@ -46,7 +46,7 @@ async function rebuildFirst(scene: Scene, edit: Edit, error: string): Promise<vo
 }
 
 function advisedPermission(error: string): Record<string, string> {
-    const [, hosts = ""] = /`PULUMI_MKE_REMOVE_UNREACHABLE=(\S+) pulumi up/.exec(error) ?? assert.fail(error);
+    const [, hosts = ""] = /PULUMI_MKE_REMOVE_UNREACHABLE=(\S+) pulumi up/.exec(error) ?? assert.fail(error);
     return { PULUMI_MKE_REMOVE_UNREACHABLE: hosts };
 }
 

@@ -128,7 +128,7 @@ export class Outage {
 
 /** Runs the action with the environment of the command that the error prints. */
 export async function asAdvised(error: string, action: () => Promise<void>): Promise<void> {
-    const hosts = new RegExp(`\`${REMOVE_UNREACHABLE_ENV}=(\\S+) pulumi up\``).exec(error)?.[1];
+    const hosts = new RegExp(`${REMOVE_UNREACHABLE_ENV}=(\\S+) pulumi up$`, "m").exec(error)?.[1];
     assert.ok(hosts !== undefined, error);
     process.env[REMOVE_UNREACHABLE_ENV] = hosts;
     try {

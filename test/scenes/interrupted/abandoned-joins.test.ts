@@ -224,7 +224,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             scene.stack.pendingCreates.clear();
             const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: "10.93.0.14" } };
             await scene.up();
-            assert.match(scene.warnings, /`PULUMI_MKE_REMOVE_UNREACHABLE=10\.93\.0\.14 pulumi up --refresh`/);
+            assert.match(scene.warnings, /PULUMI_MKE_REMOVE_UNREACHABLE=10\.93\.0\.14 pulumi up --refresh$/m);
             assert.match(await scene.tryUp({}, options), /the controller c4/);
             assert.deepEqual([scene.erased, scene.sim.members().length], [[], 4]);
             scene.sim.getHost("c4").powerOff();

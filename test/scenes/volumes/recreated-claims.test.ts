@@ -97,7 +97,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         async play(scene) {
             scene.apps.add(DB);
             scene.apps.add({ ...DB, name: "cache", on: ["w1"] });
-            assert.match(await scene.tryUp(REPLACED), /`PULUMI_MKE_ACCEPT_DEGRADED=w1 pulumi up`/);
+            assert.match(await scene.tryUp(REPLACED), /PULUMI_MKE_ACCEPT_DEGRADED=w1 pulumi up$/m);
         },
     },
     {
