@@ -8,10 +8,11 @@
  * - A "ghost" is an etcd member without a running controller.
  */
 import { documentPath } from "../provider/basics/docs-path";
+import { etcdDrift } from "../provider/decide/repair/repair-plan";
+import { HOST_CONDITIONS } from "../provider/decide/tables/host-conditions";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import type { DryRunResult, HostReport } from "../provider/inspect/host-report";
 import { FIND_HELPER_STAGE, type Inspection } from "../provider/inspect/inspection";
-import { describeScenario } from "./scenarios";
 
 /** Shared by the text and HTML reports. */
 export const STATE_LABELS: Readonly<Record<HostReport["state"], string>> = {
@@ -80,7 +81,7 @@ const SERVICE_LABELS: Readonly<Record<NonNullable<HostReport["service"]>, string
 
 export function describeCondition({ scenario, service }: HostReport): string {
     if (service !== undefined) return SERVICE_LABELS[service];
-    return scenario === undefined ? "" : describeScenario(scenario.number);
+    return scenario === undefined ? "" : HOST_CONDITIONS[scenario.number].label;
 }
 
 export function formatOwner(owner: Owner | undefined): string {
@@ -88,7 +89,7 @@ export function formatOwner(owner: Owner | undefined): string {
 }
 
 function formatHost(host: HostReport, withSteps: boolean): string[] {
-    if (host.error !== undefined) return ["", host.name, ...indent(host.error.split("\n"))];
+    if (host.error !== undefined) return ["", host.name, ...indent([host.error])];
     const { drift = [], warnings = [] } = host;
     const plans = listPlans(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
     const findings = [
@@ -126,26 +127,16 @@ function formatHostFacts({ host, nodeName, k0sVersion, memberId, verdict }: Host
     const facts = [nodeName === undefined ? host : `node name ${nodeName}`];
     if (k0sVersion !== undefined) facts.push(`k0s ${k0sVersion}`);
     if (memberId !== undefined) facts.push(`etcd member ${memberId}`);
-    if (verdict !== undefined) facts.push(verdict);
-    return facts.join(", ");
+    return [facts.join(", "), ...etcdDrift(verdict === "VerdictClean" ? undefined : verdict)].join("; ");
 }
 
-/**
- * Lists the host's plans. In a refusal's message, mkectl's long scenario title is replaced with the short description
- * from the CONDITION column.
- */
 export function listPlans(host: HostReport): [name: string, result: DryRunResult][] {
     const plans: [string, DryRunResult][] = [];
     for (const operation of ["create", "update", "delete"] as const) {
         const plan = host[operation];
-        if (plan !== undefined) plans.push([operation, withShortScenarioTitle(plan, host)]);
+        if (plan !== undefined) plans.push([operation, plan]);
     }
     return plans;
-}
-
-function withShortScenarioTitle(plan: DryRunResult, { scenario }: HostReport): DryRunResult {
-    if (!("refused" in plan) || scenario === undefined) return plan;
-    return { ...plan, refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`) };
 }
 
 function formatPlan(name: string, result: DryRunResult, withSteps: boolean): string[] {
@@ -220,8 +211,9 @@ function formatTable<T>(title: string, items: readonly T[], row: (item: T) => re
     return items.length === 0 ? [] : [`${title}:`, ...indent(formatColumns(items.map(row)))];
 }
 
-function indent(lines: readonly string[]): string[] {
-    return lines.map((line) => `    ${line}`);
+/** An entry may have several lines, as a warning or advice does. */
+function indent(entries: readonly string[]): string[] {
+    return entries.flatMap((entry) => entry.split("\n")).map((line) => `    ${line}`);
 }
 
 export function formatColumns(rows: readonly (readonly string[])[]): string[] {

@@ -11,7 +11,7 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "member-on-wiped-host": "etcd still has a member at the address of a blank host",
     "unhealthy-bystander": "Another unhealthy node or an etcd alarm blocks the operation",
     "foreign-cluster": "The host belongs to another cluster",
-    "unknown-state": "The host's state matches no known scenario",
+    "unknown-state": "The host is in an unknown state",
     "ghost-member": "An etcd member has no controller",
     "second-cluster": "A controller runs a separate etcd cluster with the same CA",
     storage: "The cluster uses kine, an external etcd or --single",

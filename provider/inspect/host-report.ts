@@ -7,6 +7,8 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
 import { classifyHostScenario } from "../decide/identity/scenario";
+import type { Scenario } from "../decide/tables/matrix-steps";
+import type { Verdict } from "../decide/tables/verdicts";
 import { certificateAndEtcdWarnings } from "../decide/health/warnings";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
@@ -79,9 +81,9 @@ export interface HostReport {
     /** The etcd member ID, in hexadecimal. */
     readonly memberId?: string;
     /** The combination of host and Kubernetes state, as numbered in docs/node-matrix.md. */
-    readonly scenario?: { readonly number: number; readonly title: string };
+    readonly scenario?: { readonly number: Scenario; readonly title: string };
     /** The state of the node's etcd membership, if the scenario depends on it. */
-    readonly verdict?: string;
+    readonly verdict?: Verdict;
     /** The differences from the desired state, one sentence each. */
     readonly drift?: readonly string[];
     /** Conditions that will make operations fail. They do not affect `state`. Absent if there are none. */

@@ -164,7 +164,7 @@ describe("pulumi-mke inspect", function () {
         assertNoSecret(ended);
         const text = inspectionAsText(found);
         assert.match(text, /^ghost members .*:\n +[0-9a-f]+ +10\.74\.0\.77 +voter +unhealthy$/m);
-        assert.match(text, /^x1: running in another cluster\n(?: .*\n)*? +create: refused, scenario 5/m);
+        assert.match(text, /^x1: running in another cluster\n(?: .*\n)*? +create: refused, .* in another cluster$/m);
         assert.match(text, /^n1: blank host\n(?: .*\n)*? +create: refused, etcd member <unnamed> at 10\.74\.0\.77/m);
 
         const explained = await pulumiMke(["explain", "ghost-member", file]);

@@ -41,7 +41,7 @@ describe("inspect without --steps", () => {
             state: "drift",
             scenario: { number: 6, title: "k0s installation corrupted" },
             update: { does: "start", steps: ["starting k0s"], notes: [] },
-            delete: { refused: "scenario 6 (k0s installation corrupted)", evidence: [] },
+            delete: { refused: "etcd would lose its quorum", evidence: [] },
         });
         assert.match(text, /^w1: k0s stopped or unresponsive\n.*\n +update: start\n +delete: refused/m);
         assert.doesNotMatch(text, /corrupted/);

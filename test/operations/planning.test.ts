@@ -177,7 +177,7 @@ describe("the log line for a transient state", () => {
             [
                 decideRemoveFromCluster,
                 situation({ cluster: learning }),
-                /30 s: .*(VerdictHazardCRMissing|c3 .*learner)/,
+                /30 s: .*(has no EtcdMember object|c3 .*learner)/,
             ],
             [
                 decideRepair,

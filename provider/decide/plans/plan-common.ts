@@ -20,6 +20,7 @@ import { addressesOf, normalizeAddress } from "../../model/addresses";
 import { describeMember } from "../health/cluster-health";
 import { refuseDirectoryMismatch } from "../host/directories";
 import { type VerdictReport, classifyEtcdMembership } from "../etcd/etcd-verdict";
+import { HOST_CONDITIONS } from "../tables/host-conditions";
 import type { Verdict } from "../tables/verdicts";
 import { ownershipMarkerOf, type RecordedOwnership, identifyHostCluster } from "../identity/identity";
 import { type Cell, needsVerdict, type NodeOperation } from "../tables/matrix";
@@ -132,13 +133,15 @@ export function refuseUnlistedMember(
 }
 
 export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClassification): Refusal {
-    const parts = [`scenario ${scenario.scenario} (${scenario.title})`, ...(cell.verdict ? [cell.verdict] : [])];
-    return refuse(
-        `${parts.join(", ")}: ${describeRefusedCell(cell)}`,
-        [...scenario.evidence, ...(verdict?.evidence ?? [])],
+    const hostCondition = HOST_CONDITIONS[scenario.scenario].clause;
+    const { what, evidence } = describeRefusedCell(cell, hostCondition);
+    const refusal = refuse(
+        what,
+        [...scenario.evidence, ...(verdict?.evidence ?? []), ...evidence],
         verdict?.ambiguity === undefined ? runbookTopicForCell(cell) : TOPIC_BY_AMBIGUITY[verdict.ambiguity],
         isTransientClassification({ scenario, verdict }),
     );
+    return { ...refusal, matrixCell: { scenario: cell.scenario, verdict: cell.verdict } };
 }
 
 /**
@@ -265,7 +268,16 @@ export function describeMemberHealth(member: Member): string {
     return `${member.learner ? "learner" : "voter"} ${describeMember(member)}: ${health}`;
 }
 
-/** What a failing cell of the matrix means for the user, with its etcd verdict spelled out. */
-export function describeRefusedCell({ operation, verdict }: Cell): string {
-    return [`cannot ${operation} the node in this state`, ...etcdDrift(verdict)].join("; ");
+/**
+ * What a failing cell of the matrix means for the user. A faulty etcd membership is the reason whatever the host's
+ * condition. The evidence then names the verdict, by which docs/errors.md and MKE's documents list that fault.
+ */
+export function describeRefusedCell(cell: Cell, hostCondition: string): Pick<Refusal, "what" | "evidence"> {
+    const { operation, verdict } = cell;
+    const cannot = `cannot ${operation} the node`;
+    const [membership = "etcd lists it as a member"] = etcdDrift(verdict);
+    if (verdict === undefined) return { what: `${cannot}: ${hostCondition}`, evidence: [] };
+    if (verdict in TOPIC_BY_VERDICT)
+        return { what: `${cannot}: ${membership}`, evidence: [`MKE calls this state ${verdict}`] };
+    return { what: `${cannot}: ${hostCondition}; ${membership}`, evidence: [] };
 }

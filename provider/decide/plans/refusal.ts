@@ -1,4 +1,4 @@
-import { type Diagnosis, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { type Diagnosis, type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
@@ -9,7 +9,7 @@ import type { Drift } from "../../model/drift";
  * lose quorum. A refusal is a value, so that the caller can retry or only report it. To fail the operation, the caller
  * throws the result of `toRefusedError`.
  */
-export interface Refusal extends Diagnosis {
+export interface Refusal extends Diagnosis, Pick<ErrorDetails, "matrixCell"> {
     readonly kind: "refuse";
     /**
      * The cause may pass by itself, as when k0s is still starting. The caller plans again for a while before failing.
@@ -60,7 +60,16 @@ export function toRefusedError(refusal: Refusal, host: string | undefined): Refu
         advice,
         begun = false,
         adviceStatesEffect,
+        matrixCell,
     } = refusal;
     const effect = adviceStatesEffect === true ? undefined : nothingChangedNote(begun);
-    return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: [effect, advice], topic });
+    return new RefusedError({
+        stage,
+        host,
+        what,
+        output: evidence.join("\n"),
+        advice: [effect, advice],
+        topic,
+        matrixCell,
+    });
 }

@@ -299,8 +299,13 @@ function chooseClusterOnlyOutline(
         } as const;
         return { ...planOutline, steps, ...(record && { resumedOperation: record }) };
     }
-    const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
-    return refuse(what, verdict.evidence, runbookTopicForCell(cell), verdict.isTransientState === true);
+    const { what, evidence } = describeRefusedCell(cell, "its machine is unavailable");
+    return refuse(
+        what,
+        [...verdict.evidence, ...evidence],
+        runbookTopicForCell(cell),
+        verdict.isTransientState === true,
+    );
 }
 
 function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {

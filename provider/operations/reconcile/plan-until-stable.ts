@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import type { Log } from "../../basics/log";
 import type { VerdictReport } from "../../decide/etcd/etcd-verdict";
-import { MATRIX } from "../../decide/tables/matrix";
+import { HOST_CONDITIONS } from "../../decide/tables/host-conditions";
 import type { Scenario } from "../../decide/tables/matrix-steps";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { Drift } from "../../model/drift";
@@ -95,6 +95,6 @@ function describeTransientState(report: TransientStateReport): string {
     if (briefOutage !== undefined) return briefOutage;
     if (drift.length > 0) return summarizeDrift(drift);
     if (reported.length > 0) return summarizeDrift(reported);
-    if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
-    return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
+    if (verdict?.isTransientState === true) return verdict.evidence.join("; ");
+    return scenario === undefined ? "k0s is still starting" : HOST_CONDITIONS[scenario].clause;
 }

@@ -97,7 +97,8 @@ describe("planning an add", () => {
         const host = controllerHost("c3", { ca: { pki: "sha256:other", kubelet: undefined, unreadable: false } });
         const targetEtcd = { clusterId: 1n, memberIds: [1n] };
         const refusal = refused(planAdd(controller({ host, cluster: twoControllers, targetEtcd })));
-        assert.match(refusal.what, /^scenario 5 .*: cannot add the node in this state$/);
+        assert.equal(refusal.matrixCell?.scenario, 5);
+        assert.equal(refusal.what, "cannot add the node: the host runs k0s in another cluster");
         assert.equal(refusal.topic, "foreign-cluster");
     });
 
@@ -110,9 +111,10 @@ describe("planning an add", () => {
         assert.equal(added(controller({ ...facts, cluster: cluster() })).steps.kind, "adopt");
     });
 
-    it("refuses a wiped host whose member still counts, and names scenario, verdict and evidence", () => {
+    it("refuses a wiped host whose member still counts, and describes the host and its membership", () => {
         const refusal = refused(planAdd(controller({ cluster: cluster() })));
-        assert.equal(refusal.what, "scenario 1 (Clean host), VerdictHealthy: cannot add the node in this state");
+        assert.deepEqual(refusal.matrixCell, { scenario: 1, verdict: "VerdictHealthy" });
+        assert.equal(refusal.what, "cannot add the node: k0s is not installed on the host; etcd lists it as a member");
         assert.equal(refusal.topic, "member-on-wiped-host");
         assert.ok(refusal.evidence.includes("etcd lists a voter c3 at 10.0.0.3 (f03)"));
     });

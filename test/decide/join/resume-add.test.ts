@@ -54,7 +54,7 @@ describe("resuming an interrupted add", () => {
         const ca = { pki: undefined, kubelet: undefined, unreadable: true };
         const host = stopped(controllerHost("c3", { marker: marked("controller"), ca }));
         const refusal = refused(planAdd(controller({ host, cluster: { ...twoControllers, members } })));
-        assert.match(refusal.what, /^scenario 9 /);
+        assert.equal(refusal.matrixCell?.scenario, 9);
         assert.equal(refusal.topic, "unknown-state");
     });
 

@@ -83,12 +83,8 @@ describe("removing a controller by its member", () => {
                 const refusal = refused(planRemove(situation(state, [one], [])));
                 assert.equal(refusal.topic, "member-without-cr");
                 assert.equal(refusal.shouldRecheck, true);
-                assert.match(
-                    refusal.what,
-                    new RegExp(
-                        `scenario ${scenario} .*VerdictHazardCRMissing: cannot remove the node in this state; .* no EtcdMember object$`,
-                    ),
-                );
+                assert.deepEqual(refusal.matrixCell, { scenario, verdict: "VerdictHazardCRMissing" });
+                assert.match(refusal.what, /^cannot remove the node: .* no EtcdMember object$/);
                 const ours = situation(state, [one], [], { record: record("add", { baseline: ["f01", "f02"] }) });
                 const plan = removed(ours);
                 assert.deepEqual(
@@ -112,7 +108,7 @@ describe("removing a controller by its member", () => {
             const refusal = refused(
                 planRemove(situation(state, [moved], [etcdMember("c3", { peerAddress: "10.9.9.9" })])),
             );
-            assert.match(refusal.what, /VerdictUnknown/);
+            assert.equal(refusal.matrixCell?.verdict, "VerdictUnknown");
         });
 
         it(`scenario ${scenario}: the current member at its address is used instead of the stored one`, () => {

@@ -9,7 +9,7 @@ const runbook = readRunbook();
 /** What of a "report, fail" is not as it must be: nothing changed anywhere, and an error that says all it should. */
 export async function judgeRefusal(
     world: MatrixWorld,
-    { scenario, title, verdict }: DocumentCell,
+    { scenario, verdict }: DocumentCell,
     operation: () => Promise<unknown>,
 ): Promise<{ readonly problems: readonly string[]; readonly happened: string }> {
     const before = picture(world);
@@ -23,14 +23,15 @@ export async function judgeRefusal(
         if (!(found instanceof RefusedError))
             return [`it ended with ${found === undefined ? "success" : messageOf(found)}`];
         const { message, details, topic } = found;
+        const { matrixCell } = details;
+        const isExpectedCell = matrixCell?.scenario === scenario && matrixCell.verdict === verdict;
+        const indexedVerdicts = verdict !== undefined && runbook.includes(`| \`${verdict}\``) ? [verdict] : [];
         return [
-            ...[
-                `scenario ${scenario} (${title})`,
-                ...(verdict === undefined ? [] : [verdict]),
-                "Nothing was changed on this node.",
-            ]
+            ...(isExpectedCell ? [] : [`it was refused by the cell ${JSON.stringify(matrixCell)}: ${message}`]),
+            ...[...indexedVerdicts, "Nothing was changed on this node."]
                 .filter((words) => !message.includes(words))
                 .map((words) => `its error does not say "${words}": ${message}`),
+            ...(/scenario|verdict/i.test(firstLine(found)) ? [`its summary has a private term: ${message}`] : []),
             ...((details.output ?? "") === "" ? ["its error names no evidence"] : []),
             ...(topic !== undefined && runbook.includes(`\n## ${topic}\n`) ? [] : ["its error names no runbook topic"]),
         ];
