@@ -8,10 +8,8 @@
  * - A "ghost" is an etcd member without a running controller.
  */
 import { documentPath } from "../provider/basics/docs-path";
-import { etcdDrift } from "../provider/decide/repair/repair-plan";
-import { HOST_CONDITIONS } from "../provider/decide/tables/host-conditions";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
-import type { DryRunResult, HostReport } from "../provider/inspect/host-report";
+import { type DryRunResult, etcdDrift, HOST_CONDITIONS, type HostReport } from "../provider/inspect/host-report";
 import { FIND_HELPER_STAGE, type Inspection } from "../provider/inspect/inspection";
 
 /** Shared by the text and HTML reports. */

@@ -18,6 +18,9 @@ import type { DryRun } from "../operations/dry-run";
 import { type Owner, toOwnerReport } from "./report";
 import type { ServiceState } from "./service-state";
 
+export { etcdDrift } from "../decide/repair/repair-plan";
+export { HOST_CONDITIONS } from "../decide/tables/host-conditions";
+
 /** What an operation would do now: its steps, or why it would be refused. */
 export type DryRunResult =
     | {
