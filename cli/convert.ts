@@ -1,14 +1,19 @@
 import { dirname, isAbsolute, relative, sep } from "node:path";
+import { formatMessage } from "../provider/basics/message";
 import { loadHostsFile } from "../provider/hosts-file/read";
 import type { Command } from "./command";
 import { generateProgram, hasUnnamedHost } from "./convert-program";
 import { OVERRIDE_OPTIONS, overridesFromFlags } from "./load-nodes";
 import { EXIT } from "./terminal";
 
-const POSITION_WARNING =
-    "resources are named by position (c1, w1). If you delete a host from the file and convert it again, the later " +
-    "names shift to other machines. For a new stack, use --names address. For a stack that already has these names, " +
-    "keep them with --names position.";
+const POSITION_WARNING = formatMessage({
+    what: "resources are named by position (c1, w1)",
+    evidence: "If you delete a host from the file and convert it again, the later names shift to other machines.",
+    advice: [
+        "For a new stack, use --names address.",
+        "For a stack that already has these names, keep them with --names position.",
+    ],
+});
 
 export const convert: Command = (program, { stdout, stderr }, recordExit) =>
     program.command(

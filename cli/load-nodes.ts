@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { fitSummary } from "../provider/basics/message";
 import { InputError, LocalFileError } from "../provider/basics/errors";
 import { formatWarnings, type HostsFile, type Overrides, type ReadOptions } from "../provider/hosts-file";
 import { loadHostsFile } from "../provider/hosts-file/read";
@@ -83,7 +84,8 @@ export async function loadNodes(file: string, terminal: Terminal, flags: FileFla
     const explicitMode = flags.strict === true ? "strict" : "prefer-legacy";
     const mode = flags.strict === undefined ? "prefer-strict" : explicitMode;
     const { name, nodes, warnings } = readHosts(file, { ...overridesFromFlags(flags), mode });
-    for (const warning of formatWarnings(name, warnings)) terminal.stderr.write(`warning: ${warning}\n`);
+    for (const warning of formatWarnings(name, warnings))
+        terminal.stderr.write(`${fitSummary(`warning: ${warning}`)}\n`);
     return nodes.map(targetFromHostsFile);
 }
 

@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { fitSummary, formatMessage } from "../provider/basics/message";
 import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
 import { formatCount, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
@@ -86,7 +87,7 @@ function describePlan(preview: RestorePreview, now: number): string[] {
         "",
         "Plan:",
         ...listSteps(preview).map((step, index) => `  ${index + 1}. ${step}`),
-        ...listWarnings(preview).map((warning) => `warning: ${warning}`),
+        ...listWarnings(preview).map((warning) => fitSummary(`warning: ${warning}`)),
     ];
 }
 
@@ -136,9 +137,13 @@ function listWarnings({ backup, plan }: RestorePreview): string[] {
         ...plan.warnings,
         backup.mke && MKE_RESTORE_WARNING,
         // Bundles are archives of container images. A backup may list them without containing them.
-        ...backup.omittedBundles.map(
-            (bundle) =>
-                `the backup omits ${bundle.path}, and no copy was found. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\`. To restore the bundle now, save it as ${storedBundlePath(bundle)} beside the archive`,
+        ...backup.omittedBundles.map((bundle) =>
+            formatMessage({
+                what: `the backup omits ${bundle.path}, and no copy was found`,
+                evidence:
+                    "Without a registry, the controller's pods start only once `pulumi up` has copied the program's `files`.",
+                advice: `To restore the bundle now, save it as ${storedBundlePath(bundle)} beside the archive.`,
+            }),
         ),
         externalHost !== undefined &&
             `${externalHost} (spec.api.externalAddress) must lead to ${host} before you confirm`,

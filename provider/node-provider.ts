@@ -1,3 +1,4 @@
+import { fitSummary } from "./basics/message";
 import { rowLog } from "./basics/diagnostics";
 import { trackOperation } from "./basics/engine";
 import { type Log, silentLog } from "./basics/log";
@@ -61,7 +62,10 @@ async function check(kind: NodeKind, run: Run, olds: RawObject, programInputs: R
     for (const node of kind === "worker" ? [inputs] : run.program.checkedInputs())
         warnOfLostDefaults(run, node, { warn: (text) => logOf(node).warn(text) });
     if (awaitsMachine(news)) run.awaitedMachines.add(nodeKey(kind, news["owner"]));
-    const failures = [...inputFailures, ...versionFailures(olds, inputs)];
+    const failures = [
+        ...inputFailures,
+        ...versionFailures(olds, inputs).map(({ property, reason }) => ({ property, reason: fitSummary(reason) })),
+    ];
     // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the preview.
     if (failures.length > 0) return { inputs, failures };
     const review = load.review().reviewOf(run);

@@ -1,4 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "./warn";
+import { formatMessage } from "../provider/basics/message";
 import { InputError, MkeError } from "../provider/basics/errors";
 import { withNextStep } from "../provider/basics/next-step";
 import type { PendingControllers } from "../provider/inspect/pending-controllers";
@@ -139,8 +141,11 @@ async function fetchKubeconfig(args: object, pinOwner?: string): Promise<string>
     const name = "getKubeconfig";
     if (isMocked()) return ((await invokeMock(name, args)) as { readonly kubeconfig: string }).kubeconfig;
     const inspect = loadInspectModule();
-    const warn = (line: string): void => void sdk.log.warn(line);
-    const options = { ...queryOptions(name), warn, skipWrites: sdk.runtime.isDryRun() };
+    const options = {
+        ...queryOptions(name),
+        warn: (text: string): void => void warn(text),
+        skipWrites: sdk.runtime.isDryRun(),
+    };
     const runQuery = async (): Promise<string | undefined> => {
         const parsedInputs = inspect.parseKubeconfigInputs(args as RawObject);
         const inputs =
@@ -166,7 +171,9 @@ function queryAsOutput<T>(name: string, args: LookArgs, query: (resolvedArgs: ob
             if (isPendingControllerError(error, resolvedArgs, pendingResources)) {
                 await sdk.log.info(`${name}: the result is unknown until the controllers have been created`);
             } else {
-                await sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`);
+                await warn(
+                    formatMessage({ what: `${name}: the result is unknown in this preview`, evidence: error.message }),
+                );
             }
             return UNKNOWN;
         }

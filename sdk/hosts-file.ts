@@ -1,7 +1,7 @@
+import { warn } from "./warn";
 import { MkeError } from "../provider/basics/errors";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs } from "./args";
 import { withoutStackTrace } from "./program-error";
-import { sdk } from "./program-sdk";
 
 /** The arguments of a node and its resource name: the entry's `name` or `hostname`, or else its address. */
 export type Named<Args> = Args & { readonly name: string };
@@ -65,7 +65,7 @@ export function hostsFromFile(path: string, options: HostsFromFileOptions = {}):
     try {
         const { loadHostsFile, formatWarnings } = loadHostsFileReader();
         const file = loadHostsFile(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, tunnel, controllers });
-        for (const warning of formatWarnings(file.name, file.warnings)) void sdk.log.warn(warning);
+        for (const warning of formatWarnings(file.name, file.warnings)) void warn(warning);
         const nodesOfKind = (nodeKind: string): unknown =>
             file.nodes.filter(({ kind }) => kind === nodeKind).map(({ name, args }) => ({ name, ...args }));
         return { controllers: nodesOfKind("controller"), workers: nodesOfKind("worker") } as HostsFromFile;

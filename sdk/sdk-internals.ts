@@ -6,6 +6,7 @@
  * the component's parent, are "remote": the plugin knows only their URNs.
  */
 import type * as pulumi from "@pulumi/pulumi";
+import { formatMessage } from "../provider/basics/message";
 import { sdk, loadSdkModule } from "./program-sdk";
 
 /** Members of every output that the SDK's types do not show. */
@@ -31,7 +32,10 @@ function requireMembers<T>(object: object, names: readonly (keyof T & string)[])
     const missing = names.filter((name) => !(name in object));
     if (missing.length === 0) return object as T;
     throw new sdk.RunError(
-        `pulumi-mke does not support this version of @pulumi/pulumi, which lacks ${missing.join(", ")}. Upgrade pulumi-mke, or install an earlier @pulumi/pulumi.`,
+        formatMessage({
+            what: `pulumi-mke does not support this version of @pulumi/pulumi, which lacks ${missing.join(", ")}`,
+            advice: "Upgrade pulumi-mke, or install an earlier @pulumi/pulumi.",
+        }),
     );
 }
 

@@ -33,6 +33,12 @@ export function formatMessage({ what, evidence, advice }: Message): string {
     return [what, ...indented(evidence, 2), ...splitLines(advice)].join("\n");
 }
 
+/** Several problems as one `what`: the first is the summary, and each other has a line of evidence. */
+export function formatProblems([first = "", ...others]: readonly string[]): string {
+    const what = others.length === 0 ? first : first.replace(/$/m, ` (and ${others.length} more)`);
+    return formatMessage({ what, evidence: others });
+}
+
 /** One way on, followed by the inputs or commands that the user pastes. */
 export function adviceToPaste(introduction: string, ...snippets: readonly Lines[]): string {
     return [introduction, ...indented(snippets, 4)].join("\n");

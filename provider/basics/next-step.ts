@@ -1,4 +1,4 @@
-import { ApiError, CommandError, ConnectionError, LocalFileError, MkeError } from "./errors";
+import { adviceText, ApiError, CommandError, ConnectionError, LocalFileError, MkeError } from "./errors";
 
 /**
  * Adds a general next step to an error that has neither advice nor a runbook section. Adapters do not know what their
@@ -15,10 +15,11 @@ export function withNextStep<T>(error: T): T {
 function nextStepOf(error: MkeError): string | undefined {
     const { host } = error.details;
     if (error.retryable || error instanceof ConnectionError) {
-        return (
-            `Run the command again. If the error returns, check that ${host ?? "each controller"} is reachable by SSH, ` +
-            "and read k0s's log there (`journalctl -u k0scontroller -u k0sworker`)."
-        );
+        return adviceText([
+            "Run the command again.",
+            `If the error returns, check that ${host ?? "each controller"} is reachable by SSH, and read k0s's ` +
+                "log there (`journalctl -u k0scontroller -u k0sworker`).",
+        ]);
     }
     if (error instanceof CommandError) return `Fix the cause on ${host ?? "the host"}, then run the command again.`;
     if (error instanceof ApiError) return "Fix what the response reports, then run the command again.";

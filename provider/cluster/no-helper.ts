@@ -8,6 +8,7 @@
 import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import {
+    adviceText,
     ApiError,
     ConnectionError,
     findHardenedHostError,
@@ -257,23 +258,33 @@ function describeFailure(listedCount: number, isNewCluster: boolean): string {
  * Advice for when the listed hosts are no longer controllers. Pulumi deletes a resource with its stored inputs, so a
  * resource that was removed from the program still uses its old `cluster.controllers`.
  */
-const CONTROLLERS_CHANGED_ADVICE =
-    "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
-    "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
+const CONTROLLERS_CHANGED_ADVICE = adviceText([
+    "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run " +
+        "`pulumi up` again.",
+    "If this resource was deleted from the program, restore it with the new list, run `pulumi up`, and " +
+        "then remove it.",
+]);
 
-const SECRET_HOSTS_ADVICE =
-    "The addresses of the previous controllers are secrets, and no peer address leads to them. Run `pulumi up --refresh`, which " +
-    "reads those secrets, or add a running controller to `cluster.controllers`.";
+const SECRET_HOSTS_ADVICE = adviceText([
+    "The addresses of the previous controllers are secrets, and no peer address leads to them.",
+    "Run `pulumi up --refresh`, which reads those secrets, or add a running controller to " + "`cluster.controllers`.",
+]);
 
 /** No listed host runs k0s. In a new stack, that is the common mistake of declaring a cluster that does not exist yet. */
 function missingClusterAdvice({ stack = "new" }: SearchContext): string {
     const listRunning = "add a running controller to `cluster.controllers`";
-    const createFirst =
-        "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again " +
-        `(${documentPath("guides/first-controller.md")}). For plain k0s, \`MkeControlPlane\` with \`bootstrap: true\` creates it.`;
-    if (stack === "new") return `${createFirst} If the cluster exists already, ${listRunning}.`;
+    const createFirst = adviceText([
+        "The first controller must exist: create it with k0sctl or mkectl, list it in " +
+            `\`cluster.controllers\` and run \`pulumi up\` again (${documentPath("guides/first-controller.md")}).`,
+        "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it.",
+    ]);
+    if (stack === "new") return adviceText([createFirst, `If the cluster exists already, ${listRunning}.`]);
     if (stack === "has-nodes") return `The stack's state leads to no cluster for this node: ${listRunning}.`;
-    return `The stack's state cannot be read. If you replaced all controllers, list the old and the new ones in \`cluster.controllers\` for one run. ${createFirst}`;
+    return adviceText([
+        "The stack's state cannot be read. If you replaced all controllers, list the old and the new ones " +
+            "in `cluster.controllers` for one run.",
+        createFirst,
+    ]);
 }
 
 function otherControllerAdvice(
@@ -284,11 +295,12 @@ function otherControllerAdvice(
     const repairable = candidates.find(({ repairAdvice }) => repairAdvice !== undefined);
     if (repairable?.repairAdvice !== undefined) return `For ${repairable.host}: ${repairable.repairAdvice}`;
     const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
-    return (
-        "Name a running controller of this cluster in `cluster.controllers`" +
-        `${target === undefined ? "" : `, other than ${target}`}, and check its address and credentials. ` +
-        (mayListLostHosts ? "Remove permanently lost controllers from the list. " : "") +
-        `After a change of keys: ${documentPath("guides/rotating-keys.md")}.` +
-        (isClusterKnown ? ` ${RESTORE_ADVICE}` : "")
-    );
+    return adviceText([
+        "Name a running controller of this cluster in " +
+            `\`cluster.controllers\`${target === undefined ? "" : `, other than ${target}`}, and check its ` +
+            "address and credentials.",
+        mayListLostHosts ? "Remove permanently lost controllers from the list." : undefined,
+        `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`,
+        isClusterKnown ? RESTORE_ADVICE : undefined,
+    ]);
 }

@@ -1,6 +1,6 @@
 /** Describes a cluster none of whose controllers can be used, and names the next step. */
 import { documentPath } from "../basics/docs-path";
-import type { ErrorDetails } from "../basics/errors";
+import { adviceText, type ErrorDetails } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
@@ -96,9 +96,11 @@ function startAdvice(stopped: readonly string[]): string {
 function describeStoppedControllers(stopped: readonly string[]): Outage {
     return {
         what: `k0s is stopped on ${stopped.join(", ")}, with etcd's data in place`,
-        advice:
-            `${startAdvice(stopped)}. The API returns once a majority is running, so do not wait for one before starting the next. ` +
+        advice: adviceText([
+            `${startAdvice(stopped)}.`,
+            "The API returns once a majority is running, so do not wait for one before starting the next.",
             "Leave them stopped only if the cluster has since been restored on another host.",
+        ]),
         topic: "quorum",
     };
 }
@@ -106,9 +108,11 @@ function describeStoppedControllers(stopped: readonly string[]): Outage {
 function describeNotServing(running: readonly string[]): Outage {
     return {
         what: `k0s is started on ${running.join(", ")}, but the cluster is not serving`,
-        advice:
-            "If k0s has just started, wait a minute. Otherwise check `journalctl -u k0scontroller` on these hosts, and that " +
-            "a majority of etcd's members is running and can connect to each other on port 2380.",
+        advice: adviceText([
+            "If k0s has just started, wait a minute.",
+            "Otherwise check `journalctl -u k0scontroller` on these hosts, and that a majority of etcd's " +
+                "members is running and can connect to each other on port 2380.",
+        ]),
         topic: "quorum",
     };
 }
@@ -135,14 +139,21 @@ function describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable 
     const quorumSize = majority(voterCount);
     const goneFlags = recoverable.map((host) => ` --gone ${shellQuoteIfNeeded(host)}`).join("");
     const restoreAdvice = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${goneFlags}\` (${RESTORE_DOCS}).`;
-    const startStoppedAdvice = stopped.length > 0 ? ` ${startAdvice(stopped)} as well.` : "";
+    const startStoppedAdvice = stopped.length > 0 ? `${startAdvice(stopped)} as well.` : undefined;
     return {
         what: `etcd has lost quorum: it needs ${quorumSize} of its ${voterCount} members, and has ${quorumSize - quorumShortfall}`,
         advice:
             recoverable.length >= quorumShortfall
-                ? `Bring back at least ${quorumShortfall} of ${recoverable.join(", ")} with the original disk; the cluster then recovers ` +
-                  `without losing data.${startStoppedAdvice} Only if that is impossible, ${restoreAdvice}`
-                : `Too few controllers still have etcd's data. Mount their original disks again, or ${restoreAdvice}`,
+                ? adviceText([
+                      `Bring back at least ${quorumShortfall} of ${recoverable.join(", ")} with the original disk; the ` +
+                          "cluster then recovers without losing data.",
+                      startStoppedAdvice,
+                      `Only if that is impossible, ${restoreAdvice}`,
+                  ])
+                : adviceText([
+                      "Too few controllers still have etcd's data. Mount their original disks again.",
+                      `Or ${restoreAdvice}`,
+                  ]),
         topic: "quorum",
     };
 }

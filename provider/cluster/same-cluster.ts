@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { haveCommonAddress } from "../model/addresses";
-import { RefusedError, nothingChangedNote } from "../basics/errors";
+import { adviceText, nothingChangedNote, RefusedError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
@@ -110,9 +110,12 @@ function differentClustersError(identities: readonly ClusterIdentity[]): Refused
         output: identities.map(describeIdentity).join("\n"),
         advice: [
             haveSameIdAndCa
-                ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
-                  "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
-                  "`cluster.controllers`."
+                ? adviceText([
+                      "One was restored or started separately from the others.",
+                      "The correct one lists all controllers as members and has the Nodes that are Ready (`k0s kubectl " +
+                          "get nodes` on each).",
+                      "Stop k0s on the other (`k0s stop`), or remove it from `cluster.controllers`.",
+                  ])
                 : "List controllers of one cluster only, or select the cluster with `cluster.id`.",
             nothingChangedNote(false),
         ],

@@ -1,4 +1,5 @@
 /** A controller that `hooks.leaveBalancer` took out of the load balancer ahead of its delete (safety.md 40). */
+import { formatMessage } from "../basics/message";
 import { inCancelScope } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { reasonOf } from "../basics/errors";
@@ -55,7 +56,11 @@ async function putBack(operation: Operation, controller: RecordedNode): Promise<
         // An update must not report its own node as repaired.
         if (host === inputs.host && !withdrawals.isRemoval) throw error;
         log.warn(
-            `${host} may still be out of its load balancer; run ${recoveryCommand(inputs)} in its stack: ${reasonOf(error)}`,
+            formatMessage({
+                what: `${host} may still be out of its load balancer`,
+                evidence: reasonOf(error),
+                advice: `Run ${recoveryCommand(inputs)} in its stack.`,
+            }),
         );
     }
 }

@@ -8,6 +8,7 @@
  * replace or delete their nodes. For example, 0.2.0 ignored k0sctl's `reset: true` on host w1. The strict reader leaves
  * w1 out, so Pulumi would delete that node.
  */
+import { adviceText } from "../basics/errors";
 import type { Overrides } from "./complete-inputs";
 import { findStrictModeDifferences } from "./strict-differences";
 import { type Diagnostic, Diagnostics, FILE_START, invalidFileError } from "./diagnostics";
@@ -126,7 +127,10 @@ function checkSwitchToStrict(name: string, legacy: InterpretedHostsFile, strict:
     throw invalidFileError(
         name,
         destructive,
-        "Pass { strict: true } to hostsFromFile. If the stack already has these nodes, review `pulumi preview` first.",
+        adviceText([
+            "Pass { strict: true } to hostsFromFile.",
+            "If the stack already has these nodes, review `pulumi preview` first.",
+        ]),
     );
 }
 

@@ -1,4 +1,5 @@
 /** Validates the inputs of `MkeJoinToken`. Those that a worker also has follow the worker's rules. */
+import { formatMessage } from "../basics/message";
 import { mayKubeletSetLabel } from "../model/machine/flags";
 import { objectOrEmpty, type RawObject } from "../model/raw-object";
 import { checkAgainstShape, checkDirectories, type CheckResult, checkUniqueTaints } from "./check";
@@ -59,8 +60,11 @@ export function checkJoinToken({ __provider: _, ...news }: RawObject): CheckResu
         if (!mayKubeletSetLabel(key))
             report(
                 "labels",
-                `contains ${quote(key)}: user data cannot set labels in kubernetes.io or k8s.io, ` +
-                    "except in node.kubernetes.io and kubelet.kubernetes.io, and the topology's zone and region",
+                formatMessage({
+                    what: `contains ${quote(key)}: user data cannot set labels in kubernetes.io or k8s.io`,
+                    evidence:
+                        "The exceptions are node.kubernetes.io, kubelet.kubernetes.io, and the topology's zone and region.",
+                }),
             );
     }
     const { mirror, checksums } = objectOrEmpty(inputs["k0s"]);

@@ -1,3 +1,4 @@
+import { formatProblems } from "../basics/message";
 import { InputError } from "../basics/errors";
 import { DNS_NAME } from "../model/addresses";
 import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
@@ -76,7 +77,7 @@ function requireValidArgs(name: keyof typeof SHAPES, args: RawObject): RawObject
     if (reasons.length === 0) return expandControllers(inputs);
     throw new InputError({
         stage: name,
-        what: reasons.join("; "),
+        what: formatProblems(reasons),
         advice: "Correct the arguments. Nothing was contacted.",
     });
 }

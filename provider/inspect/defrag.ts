@@ -2,6 +2,7 @@
  * `pulumi-mke defrag`: defragments each etcd member. Holds the control plane's lock (a Lease), unless etcd is too full
  * to store it.
  */
+import { formatMessage } from "../basics/message";
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf, isEtcdNearlyFull } from "../model/settings/etcd-quota";
@@ -96,7 +97,7 @@ async function connectAndDefragment(job: DefragJob): Promise<DefragReport> {
     }).finally(() => closeAll(memberClients));
     const largestSize = Math.max(...report.members.map(({ after }) => after));
     if (isEtcdNearlyFull({ size: largestSize, quota: etcdQuotaOf(cluster.config) }))
-        log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA_ADVICE}`);
+        log.warn(formatMessage({ what: "the data still fills most of etcd's quota", advice: RAISE_QUOTA_ADVICE }));
     return report;
 }
 

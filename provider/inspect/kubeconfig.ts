@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { formatMessage } from "../basics/message";
 import { apiAccessOf, apiServerOf } from "../adapters/k0s/api-address";
 import { extraSansFor, readSans } from "../adapters/k0s/host-sans";
 import { renderKubeconfig } from "../adapters/kube/kubeconfig";
@@ -74,10 +75,15 @@ async function chooseServer(
             server,
             warning: inputs.tlsServerName === undefined ? await findTlsWarning(cluster, name, deadline) : undefined,
         };
-    const warning =
-        `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail. ` +
-        `To use ${helperController.address} instead, set \`failover\` (\`kubeconfigFailover\` on MkeControlPlane) or \`server\`. ` +
-        "Set `clusterIdentifier` on a Kubernetes provider first, or a changed kubeconfig can replace everything it deployed.";
+    const warning = formatMessage({
+        what: `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail`,
+        advice: [
+            `To use ${helperController.address} instead, set \`failover\` (\`kubeconfigFailover\` on ` +
+                "MkeControlPlane) or `server`.",
+            "Set `clusterIdentifier` on a Kubernetes provider first, or a changed kubeconfig can replace " +
+                "everything it deployed.",
+        ],
+    });
     return { server, warning };
 }
 
@@ -98,8 +104,10 @@ async function findTlsWarning(
     const certificate = new X509Certificate(pem);
     const matchingSan = isIP(san) === 0 ? certificate.checkHost(san) : certificate.checkIP(san);
     if (matchingSan !== undefined) return undefined;
-    return (
-        `the API server's certificate does not name ${name}, so the kubeconfig will fail TLS verification. Set ` +
-        '`tlsServerName: "kubernetes"` (`kubeconfigTlsServerName` on MkeControlPlane, `--tls-server-name` on the command line).'
-    );
+    return formatMessage({
+        what: `the API server's certificate does not name ${name}, so the kubeconfig will fail TLS verification`,
+        advice:
+            'Set `tlsServerName: "kubernetes"` (`kubeconfigTlsServerName` on MkeControlPlane, ' +
+            "`--tls-server-name` on the command line).",
+    });
 }

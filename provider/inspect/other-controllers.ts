@@ -43,7 +43,11 @@ export async function requireOtherControllers({
     throw new RefusedError({
         stage: "validating the Pulumi program",
         what: `\`hosts\` of ${JSON.stringify(name)} is empty, and removing ${componentControllers.map(({ host }) => host).join(", ")} ${consequence}`,
-        advice: `No controller was removed. Put the hosts back, or add other controllers first. ${DESTROY_CLUSTER_ADVICE}`,
+        advice: [
+            "No controller was removed.",
+            "Put the hosts back, or add other controllers first.",
+            DESTROY_CLUSTER_ADVICE,
+        ],
         topic: "still-declared",
     });
 }

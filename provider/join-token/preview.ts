@@ -3,6 +3,7 @@
  * not among its inputs, and a stale token would be noticed only when an instance fails to join.
  */
 import { isDeepStrictEqual } from "node:util";
+import { formatMessage } from "../basics/message";
 import { renderUserData } from "../adapters/host/user-data";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import { bestEffort } from "../basics/best-effort";
@@ -42,7 +43,10 @@ export async function check(run: Run, olds: RawObject, { intent, ...news }: RawO
     const inputs = checked.inputs as unknown as JoinTokenInputs;
     const size = Buffer.byteLength(renderUserData(inputs, { k0sVersion: "", clusterFlags: [] }, "")) + RESERVED_BYTES;
     if (size > EC2_USER_DATA_BYTES) {
-        const reason = `the user data could exceed EC2's 16 KiB by ${size - EC2_USER_DATA_BYTES} bytes: shorten labels, taints, installFlags or environment`;
+        const reason = formatMessage({
+            what: `the user data could exceed EC2's 16 KiB by ${size - EC2_USER_DATA_BYTES} bytes`,
+            advice: "Shorten `labels`, `taints`, `installFlags` or `environment`.",
+        });
         return { ...result, failures: [{ property: "", reason }] };
     }
     // Pulumi calls no `diff` for a new resource. If the cluster is unreachable, `create` reports that.

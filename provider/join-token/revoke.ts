@@ -1,6 +1,7 @@
 /** Deletes a join token. It counts as revoked only once the issuing cluster reports that its Secret is gone. */
+import { formatMessage } from "../basics/message";
 import type { Deadline } from "../basics/deadline";
-import { CommandError, MkeError, RefusedError } from "../basics/errors";
+import { adviceText, CommandError, MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
 import { hasSurelyExpired } from "../decide/join/plan-join-token";
@@ -43,8 +44,10 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
         if (!isRebuilt) throw notRevokedError(error, state);
     }
     log.warn(
-        `token ${tokenId} was not revoked: another cluster has taken the place of its controllers. ` +
-            `If cluster ${clusterId} still exists, run \`k0s token invalidate ${tokenId}\` on one of its controllers.`,
+        formatMessage({
+            what: `token ${tokenId} was not revoked: another cluster has taken the place of its controllers`,
+            advice: `If cluster ${clusterId} still exists, run \`k0s token invalidate ${tokenId}\` on one of its controllers.`,
+        }),
     );
 }
 
@@ -77,9 +80,11 @@ function notRevokedError({ details }: MkeError, { tokenId, expiresAt, owner }: J
         host: details.host,
         what: `token ${tokenId} may stay valid ${expiresAt === undefined ? "forever" : `until ${expiresAt}`}: ${details.what}`,
         output: details.output,
-        advice:
-            "Run the command again when a controller is reachable. If the controllers or their keys have changed, first run " +
-            "`pulumi up` with the token in the program. If the cluster is gone for good, or after " +
-            `\`k0s token invalidate ${tokenId}\` on a controller, run \`pulumi state delete ${urn}\`.`,
+        advice: adviceText([
+            "Run the command again when a controller is reachable.",
+            "If the controllers or their keys have changed, first run `pulumi up` with the token in the program.",
+            `If the cluster is gone for good, or after \`k0s token invalidate ${tokenId}\` on a controller, run ` +
+                `\`pulumi state delete ${urn}\`.`,
+        ]),
     });
 }

@@ -1,5 +1,5 @@
 import type { LeaseObject } from "../adapters/kube";
-import { LockError, type MkeError, reasonOf } from "../basics/errors";
+import { adviceText, LockError, type MkeError, reasonOf } from "../basics/errors";
 import { withTimeoutInputAdvice } from "../basics/timeout-advice";
 import type { Log } from "../basics/log";
 import { logThrottle } from "../basics/progress";
@@ -82,9 +82,12 @@ function poolLimitError(attempt: PoolLimitReached, timeoutSeconds: number): Lock
     return new LockError({
         stage: STAGE,
         what: `${describeUnavailableNodes(attempt)} (${describeWait(timeoutSeconds)})`,
-        advice:
-            "Restore the unavailable nodes (`pulumi refresh`, then `pulumi up`, if Pulumi manages them), or remove them. " +
-            "If they belong to another stack, you can also raise `maxUnavailable` on the pool's nodes that the program keeps.",
+        advice: adviceText([
+            "Restore the unavailable nodes (`pulumi refresh`, then `pulumi up`, if Pulumi manages them), or " +
+                "remove them.",
+            "If they belong to another stack, you can also raise `maxUnavailable` on the pool's nodes that the " +
+                "program keeps.",
+        ]),
         topic: "lock-held",
     });
 }
@@ -109,7 +112,10 @@ export function lockHeldError(
             : `${holderDescription} (${describeWait(timeoutSeconds)})`,
         advice: isStale
             ? `If that operation is definitely no longer running, set \`lock.adoptStale: true\` and run again, or ${deleteCommand}.`
-            : `Wait for that operation, or raise \`timeouts.lock\`. Only if it is definitely no longer running: ${deleteCommand}.`,
+            : [
+                  "Wait for that operation, or raise `timeouts.lock`.",
+                  `Only if it is definitely no longer running: ${deleteCommand}.`,
+              ],
         timeoutsToRaise: isStale ? [] : [TIMEOUT_INPUT],
         topic: "lock-held",
     });

@@ -1,5 +1,6 @@
 /** Rolls back a killed run's change from a controller's restore point, if that controller rejects writes (safety.md 39). */
 import { isDeepStrictEqual } from "node:util";
+import { formatMessage } from "../basics/message";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../basics/errors";
@@ -71,9 +72,15 @@ export async function restoreIfFailing(
     const symptom = verdict.isUnreadable ? "failed to read Secrets" : "rejected writes";
     const what = `${host.nodeName} has ${symptom} since an interrupted change`;
     await undoChange(host, { point, isRestored, isFull, changedPeers }, cluster).catch((error: unknown) => {
-        if (error instanceof RefusedError) host.log.warn(`${what}. ${reasonOf(error)}`);
+        if (error instanceof RefusedError) host.log.warn(formatMessage({ what, evidence: reasonOf(error) }));
         else if (error instanceof MkeError)
-            host.log.warn(`${what}, and its rollback has failed: ${reasonOf(error)}. ${MANUAL_ADVICE}`);
+            host.log.warn(
+                formatMessage({
+                    what: `${what}, and its rollback has failed`,
+                    evidence: reasonOf(error),
+                    advice: MANUAL_ADVICE,
+                }),
+            );
         throw error;
     });
     const outcome = `${what}. Its old settings were restored, and writes work again.`;

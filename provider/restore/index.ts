@@ -7,7 +7,7 @@ import { restoredSettings } from "../adapters/backup/settings";
 import type { TarEntry } from "../adapters/backup/tar";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { createHostPool } from "../adapters/ssh/pool";
-import { RefusedError } from "../basics/errors";
+import { adviceText, RefusedError } from "../basics/errors";
 import { planRestore, type RestorePlan } from "../decide/backups/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/recovery/restore";
@@ -99,7 +99,7 @@ function toRefusedError({ what, evidence, advice = "" }: Refusal, outcomeMessage
         stage: "planning the restore",
         what,
         output,
-        advice: `${outcomeMessage} ${advice}`.trim(),
+        advice: adviceText([outcomeMessage, advice]),
     });
 }
 

@@ -11,7 +11,7 @@ import { COMMAND_LOCK_PATH, type CommandResult, type Host } from "../adapters/ho
 import { beginChange } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { type Advice, CommandError, TimeoutError, nothingChangedNote } from "../basics/errors";
+import { type Advice, adviceText, CommandError, nothingChangedNote, TimeoutError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/options/secrets";
@@ -47,12 +47,12 @@ const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` s
 /** What the user should do after each hook's failure. */
 function adviceByHook({ currentHooks, wasAlreadyChanged = true }: HookContext): Record<Hook, Advice> {
     // `currentHooks` is set only if the hooks come from the state.
-    const stopAdvice = `k0s was not stopped. ${currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`;
+    const stopAdvice = adviceText(["k0s was not stopped.", currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE]);
     return {
         beforeAdd: [nothingChangedNote(wasAlreadyChanged), RERUN_ADVICE],
         afterAdd: `The node has joined. ${RERUN_ADVICE}`,
         beforeRemove: [nothingChangedNote(wasAlreadyChanged), STORED_HOOK_ADVICE],
-        afterRemove: `The node has left the cluster. ${STORED_HOOK_ADVICE}`,
+        afterRemove: adviceText(["The node has left the cluster.", STORED_HOOK_ADVICE]),
         beforeUpgrade: `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`,
         afterUpgrade: "No further node is upgraded until this hook has passed.",
         leaveBalancer: stopAdvice,

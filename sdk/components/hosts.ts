@@ -6,6 +6,8 @@
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "../warn";
+import { formatMessage } from "../../provider/basics/message";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { shortList } from "../../provider/basics/text";
 import { normalizeAddress } from "../../provider/model/addresses";
@@ -109,8 +111,11 @@ export function withMachine<P extends NormalizedHost<object>>(
     const ignoredFields = Object.keys(extraFields);
     if (ignoredFields.length > 0) {
         const supportedFields = "host, triggers, dependsOn, nodeName, privateAddress and labels";
-        void sdk.log.warn(
-            `${hostSpec.name}: \`machine\` returned ${shortList(ignoredFields)}, but only ${supportedFields} are used`,
+        void warn(
+            formatMessage({
+                what: `${hostSpec.name}: \`machine\` returned ${shortList(ignoredFields)}, which is ignored`,
+                evidence: `only ${supportedFields} are used`,
+            }),
             options.parent,
         );
     }

@@ -6,6 +6,8 @@
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "../warn";
+import { formatProblems } from "../../provider/basics/message";
 import { positiveInteger } from "../../provider/inputs/connection-schema";
 import { nodeInputHints } from "../../provider/inputs/hints";
 import { maxUnavailable, NODE_FIELDS } from "../../provider/inputs/schema";
@@ -67,8 +69,7 @@ export function dropInvalidMinControllers(name: string, limit: pulumi.Input<numb
     return mapInput(limit, (resolvedLimit) => {
         const problems: string[] = [];
         if (!isMissing(resolvedLimit)) positiveInteger(resolvedLimit, "", (_, reason) => problems.push(reason));
-        if (problems.length > 0)
-            void sdk.log.warn(`${name}: \`cluster.minControllers\` is ignored: it ${problems.join("; ")}`);
+        if (problems.length > 0) void warn(`${name}: \`cluster.minControllers\` is ignored: it ${problems.join("; ")}`);
         return problems.length === 0 ? resolvedLimit : undefined;
     }) as typeof limit;
 }
@@ -111,7 +112,7 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     const problems: string[] = [];
     const report: ReportProblem = (property, reason) => problems.push(`\`${property || "args"}\` ${reason}`);
     const warnIgnored: ReportProblem = (property, alternative) =>
-        void sdk.log.warn(`${name}: \`${property}\` is ignored; use ${alternative}`);
+        void warn(`${name}: \`${property}\` is ignored; use ${alternative}`);
     const inputs = isObject(args) ? args : {};
     const shouldCheckMinimum = inputs["onDestroy"] !== "reset";
     const fields: Fields = {
@@ -168,7 +169,7 @@ function validateHostOptions(group: unknown, propertyPath: string, report: Repor
 
 function throwIfInvalid(problems: readonly string[], name: string): void {
     if (problems.length > 0)
-        throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: ${problems.join("; ")}` });
+        throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: ${formatProblems(problems)}` });
 }
 
 function hostsShape(kind: NodeKind, warnIgnored: ReportProblem): Shape {

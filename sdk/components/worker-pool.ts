@@ -1,4 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "../warn";
 import { nodeResourceType } from "../../provider/model/program/owner";
 import { resolveMaxUnavailable } from "../../provider/model/rollout/pool";
 import type { MkeWorkerNodeArgs } from "../args";
@@ -124,5 +125,5 @@ async function warnOfEmptyPool(name: string): Promise<void> {
     // A "batch" is the nodes and components that the program declares synchronously. Wait until this batch is
     // complete, because a node may be declared after the pool.
     if (!(await isBatchWithoutNodes()) || !sdk.runtime.isDryRun()) return;
-    await sdk.log.warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
+    await warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
 }

@@ -3,6 +3,8 @@
  * derives the package's schema from these types and their comments.
  */
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "../warn";
+import { formatMessage } from "../../provider/basics/message";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "../args";
 import { inheritedAliases } from "../components/aliases";
@@ -88,8 +90,13 @@ export class Cluster extends sdk.ComponentResource {
                 ),
         );
         for (const path of hostOptions.unmatchedPaths) {
-            const advice = 'name an input of the nodes in camel case, such as "pools.*.triggers"';
-            void sdk.log.warn(`${name}: ${JSON.stringify(path)} in the option ignoreChanges has no effect; ${advice}`);
+            const advice = 'Name an input of the nodes in camel case, such as "pools.*.triggers".';
+            void warn(
+                formatMessage({
+                    what: `${name}: ${JSON.stringify(path)} in the option ignoreChanges has no effect`,
+                    advice,
+                }),
+            );
         }
         this.nodes = [controlPlaneComponent, ...workerPools].flatMap(({ nodes }) =>
             Object.values<pulumi.Resource>(nodes),

@@ -1,5 +1,6 @@
 /** Translates the resource options that a Pulumi program in another language has set on the cluster component. */
 import type * as pulumi from "@pulumi/pulumi";
+import { warn } from "../warn";
 import { sdk } from "../program-sdk";
 import { type ConstructRequest, internalsOf, remoteResource } from "../sdk-internals";
 
@@ -50,7 +51,7 @@ export async function translateClusterOptions(
 ): Promise<pulumi.ComponentResourceOptions> {
     for (const { option, isSet, advice } of INEFFECTIVE_OPTIONS)
         if (isSet(request))
-            await sdk.log.warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
+            await warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
     const inputDependencies = await resourceDependenciesOf(inputs);
     const inputDependencyUrns = new Set(
         await Promise.all(inputDependencies.map(({ urn }) => internalsOf(urn).promise())),

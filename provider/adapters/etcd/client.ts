@@ -1,6 +1,6 @@
 import type { Etcd3, IOptions } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
-import { MissingCredentialsError, MkeError } from "../../basics/errors";
+import { adviceText, MissingCredentialsError, MkeError } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
@@ -64,9 +64,11 @@ export async function readEtcdCredentials(
             stage: "reading the etcd credentials",
             host: host.address,
             what: `${path} does not exist`,
-            advice:
-                "Check why k0s has not written it (`journalctl -u k0scontroller` on the host), then run the command again. " +
+            advice: adviceText([
+                "Check why k0s has not written it (`journalctl -u k0scontroller` on the host), then run the " +
+                    "command again.",
                 "Clusters with kine or an external etcd are not supported.",
+            ]),
         });
     };
     const [ca, cert, key] = await Promise.all([

@@ -4,7 +4,7 @@
  * - The machine ID.
  * - The token in the host's marker: a unique ID from the resource's `create`, not a k0s join token.
  */
-import { OtherMachineError } from "../../basics/errors";
+import { adviceText, OtherMachineError } from "../../basics/errors";
 import { MARKER_PATH } from "./probe";
 import type { HostFacts } from "../../model/host";
 import type { ScriptOutcome } from "./root-shell";
@@ -86,9 +86,12 @@ export function otherMachineError(stage: string, host: string, actual: string, e
         stage,
         host,
         what: `a different machine is at this address: ${actual}; this operation was planned for ${expected}`,
-        advice:
-            "That machine was not changed. Either the address was reassigned during the operation (DNS, elastic IP or DHCP), " +
-            "or another client claimed the machine. Check that `host` refers to the intended machine, then run again.",
+        advice: adviceText([
+            "That machine was not changed.",
+            "Either the address was reassigned during the operation (DNS, elastic IP or DHCP), or another " +
+                "client claimed the machine.",
+            "Check that `host` refers to the intended machine, then run again.",
+        ]),
         topic: "other-machine",
     });
 }

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { STDIN_CONSUMED_EXIT_CODE, type RootAccess } from "./command-line";
 
 /** The result of a command that failed before it got a root shell. */
@@ -51,9 +52,12 @@ export function diagnoseRootFailure({ user, access, exitCode, stderr }: RootFail
     }
     const shellAdvice = `Check that the login shell of ${user} can run commands and that no command is forced (ForceCommand, authorized_keys).`;
     return access === "root"
-        ? { what: `${user} cannot run a shell`, advice: `${shellAdvice} Check that sh is in the user's PATH.` }
+        ? {
+              what: `${user} cannot run a shell`,
+              advice: adviceText([shellAdvice, "Check that sh is in the user's PATH."]),
+          }
         : {
               what: `${user} cannot run a shell as root`,
-              advice: `The user must be able to become root through sudo. ${shellAdvice}`,
+              advice: adviceText(["The user must be able to become root through sudo.", shellAdvice]),
           };
 }

@@ -9,6 +9,7 @@
  * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `RawObject` is a parsed YAML map.
  */
 import { isDeepStrictEqual } from "node:util";
+import { formatMessage } from "../../basics/message";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostPort } from "../../model/addresses";
 import {
@@ -121,7 +122,10 @@ export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): 
         notes.push(`host-specific settings were not copied to the node's k0s.yaml: ${droppedPaths.join(", ")}`);
     if (isMissingFromPeers)
         notes.push(
-            `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}: add it there, and to their \`k0sConfig\` if that lists them`,
+            formatMessage({
+                what: `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}`,
+                advice: "Add it there, and to their `k0sConfig` if that lists them.",
+            }),
         );
     return notes;
 }

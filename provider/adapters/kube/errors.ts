@@ -1,4 +1,4 @@
-import { ApiError, type ErrorDetails } from "../../basics/errors";
+import { adviceText, ApiError, type ErrorDetails } from "../../basics/errors";
 import { outOfSpaceAdvice } from "../../basics/etcd-space";
 import { firstLine } from "../../basics/text";
 import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
@@ -13,9 +13,11 @@ export const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
 /** These server errors come from a broken add-on or setting, or from a full etcd, and stay until that is repaired. */
 const LASTING_REASON = /webhook|^service unavailable$|space exceeded|decrypt|transform|audit event/i;
-const ADVICE_FORBIDDEN =
-    "The admin certificate is not accepted. Check that it has not expired, and that the CA in this controller's pki/ is " +
-    "the running cluster's, or name another controller in `cluster.controllers`.";
+const ADVICE_FORBIDDEN = adviceText([
+    "The admin certificate is not accepted. Check that it has not expired, and that the CA in this " +
+        "controller's pki/ is the running cluster's.",
+    "Or name another controller in `cluster.controllers`.",
+]);
 
 /** An entry of a `Status` object's `details.causes`. */
 export interface StatusCause {

@@ -1,4 +1,6 @@
+import { adviceToPaste } from "../../basics/message";
 import {
+    adviceText,
     BASTION_FORWARDING_ADVICE,
     ConnectionError,
     type ErrorDetails,
@@ -87,9 +89,11 @@ export class DialFailureDiagnoser {
         if (REJECTION_BANNER.test(bannerLine)) {
             return this.connectionError(`sshd is temporarily rejecting connections: "${bannerLine}"`, {
                 cause,
-                advice:
-                    "sshd blocks an address after failed logins (PerSourcePenalties) and drops connections when too many clients " +
-                    "log in at once (MaxStartups). Retry in a minute, or raise `connection.dialErrorLimit`.",
+                advice: adviceText([
+                    "sshd blocks an address after failed logins (PerSourcePenalties) and drops connections when too " +
+                        "many clients log in at once (MaxStartups).",
+                    "Retry in a minute, or raise `connection.dialErrorLimit`.",
+                ]),
             });
         }
         return this.connectionError(`the service on port ${port} is not an SSH server: "${bannerLine}"`, {
@@ -137,7 +141,7 @@ export class DialFailureDiagnoser {
                 : `; the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
         const error = this.connectionError(
             `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})${promptNote}`,
-            { ...details, advice: `${advice} ${ROTATED_KEY_ADVICE}`, retryable: false },
+            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), retryable: false },
         );
         return this.mayKeyBePending ? new LateKeyError(error.details) : error;
     }
@@ -146,10 +150,13 @@ export class DialFailureDiagnoser {
         this.hasRejectedCredentials = true;
         const { methodNames, skipped } = this.credentials;
         const agentNote = methodNames.includes(AGENT_LABEL)
-            ? " FIDO keys in an agent need `connection.openSsh: { client: true }`."
-            : "";
+            ? adviceToPaste("FIDO keys in an agent need this in `connection`:", "openSsh: { client: true }")
+            : undefined;
         return this.rejectedLoginError({
-            advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agentNote}`,
+            advice: adviceText([
+                "Check `connection.user` and the credentials, and that the public key is in the user's authorized_keys.",
+                agentNote,
+            ]),
             output: skipped.length === 0 ? undefined : skipped.join("\n"),
             cause,
         });
@@ -157,10 +164,11 @@ export class DialFailureDiagnoser {
 
     /** Not retryable, because the offered algorithms will not change. */
     private algorithmMismatchError(
-        { what, setting }: { what: string; setting: string },
+        { what, output, setting }: Record<"what" | "output" | "setting", string>,
         cause: Error,
     ): ConnectionError {
         return this.connectionError(what, {
+            output,
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             retryable: false,
             cause,
@@ -184,9 +192,11 @@ export interface DialLimit {
 
 /** Advice for a host that is unreachable by SSH. */
 export function unreachableAdvice({ port, input }: DialLimit): Pick<ErrorDetails, "advice" | "timeoutsToRaise"> {
-    const raiseLimit = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
-    const advice =
-        `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +
-        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${raiseLimit}`;
+    const raiseLimit = input === undefined ? undefined : `If the machine needs longer to boot, raise \`${input}\`.`;
+    const advice = adviceText([
+        `Make sure that the host is up, sshd is running and no firewall blocks port ${port}.`,
+        "Check `host`, `connection.port` and `connection.proxy`.",
+        raiseLimit,
+    ]);
     return { advice, timeoutsToRaise: input === undefined ? [] : [input] };
 }

@@ -308,7 +308,10 @@ function hostKeyMismatchError(
         stage: "connecting",
         host,
         what: `host key mismatch: ${expectation}, the host presented ${presentedText}`,
-        advice: "If the machine has a new key, set hostKey to that key. Otherwise, stop: this may be a man-in-the-middle attack.",
+        advice: [
+            "If the machine has a new key, set hostKey to that key.",
+            "Otherwise, stop: this may be a man-in-the-middle attack.",
+        ],
     });
 }
 

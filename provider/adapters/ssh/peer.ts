@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { OtherMachineError } from "../../basics/errors";
+import { adviceText, OtherMachineError } from "../../basics/errors";
 import type { ExpectedHostKey, HostKey } from "./host-key";
 
 /**
@@ -40,9 +40,11 @@ export function changedHostError(
         what:
             `a different machine responded${address === host ? "" : ` at ${address}`}: when this operation began, the host key was ` +
             `${hostKey.type} ${hostKey.fingerprint}, and now it is ${presentedKeys}`,
-        advice:
-            "Nothing was changed on that machine. During the operation, the address was reassigned or the machine got a new " +
-            "host key. Check which machine has the address, then run the command again.",
+        advice: adviceText([
+            "Nothing was changed on that machine.",
+            "During the operation, the address was reassigned or the machine got a new host key.",
+            "Check which machine has the address, then run the command again.",
+        ]),
         topic: "other-machine",
     });
 }

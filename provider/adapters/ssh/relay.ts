@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
 import {
+    adviceText,
     ConnectionError,
     type ErrorDetails,
     ForwardingForbiddenError,
@@ -111,9 +112,10 @@ export class Relay {
             what: 'the command of `connection.tunnel: "command"` does not work on this host',
             exitCode,
             output: `${this.output}\n${this.stderr.toString()}`,
-            advice:
-                "The SSH user must be able to run `cat` and a `bash` that supports /dev/tcp, without sudo. " +
+            advice: adviceText([
+                "The SSH user must be able to run `cat` and a `bash` that supports /dev/tcp, without sudo.",
                 "Install them, or allow port forwarding in sshd and remove `connection.tunnel`.",
+            ]),
         });
     }
 }

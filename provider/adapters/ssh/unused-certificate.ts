@@ -1,10 +1,14 @@
 /** The built-in client cannot log in with a certificate. After a failed login, this module looks for one. */
 import { existsSync } from "node:fs";
 import { connect } from "node:net";
+import { adviceToPaste } from "../../basics/message";
 import type { MkeError } from "../../basics/errors";
 
-export const USE_CLIENT_ADVICE =
-    "The built-in SSH client supports no certificates. Set `connection.openSsh: { client: true }`, also in `cluster.connection` if you set that, to log in with the local `ssh` (CLI: `--ssh-client`).";
+export const USE_CLIENT_ADVICE = adviceToPaste(
+    "The built-in SSH client supports no certificates. To log in with the local `ssh` (CLI: " +
+        "`--ssh-client`), add this to `connection`, and to `cluster.connection` if you set that:",
+    "openSsh: { client: true }",
+);
 export const WITHOUT_CERTIFICATE = "To connect without the certificate:";
 const NEW_TO_OPENSSH_ADVICE =
     "That needs `ProxyJump` in place of `connection.proxy`, if you use a bastion, and its default user is your local one.";

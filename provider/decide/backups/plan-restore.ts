@@ -7,6 +7,7 @@
  * - "surviving": it can be probed over SSH. The restore stops and resets it, which is called "fencing".
  * - "lost": it cannot be probed. The user must confirm with `--gone` that it will not return.
  */
+import { adviceText } from "../../basics/errors";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
 import { MKE_RESTORE_WARNING } from "../../model/refusals";
@@ -157,9 +158,11 @@ function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituati
             `spec.api.externalAddress is ${externalHost}, a controller that the restored cluster will not have`,
             [],
         ),
-        advice:
-            `List ${target.inputs.host} in a hosts file with \`k0sConfig.spec.api.externalAddress\` set to a load balancer or to ` +
-            `${peerAddress}, and set the same in the program. Or give the host the address ${externalHost}.`,
+        advice: adviceText([
+            `List ${target.inputs.host} in a hosts file with \`k0sConfig.spec.api.externalAddress\` set to a load ` +
+                `balancer or to ${peerAddress}, and set the same in the program.`,
+            `Or give the host the address ${externalHost}.`,
+        ]),
     };
 }
 
@@ -182,7 +185,7 @@ function refuseIncompatibleBackup(
     if (backup.mke && !allowMke)
         return {
             ...refuse("the backup is of an MKE cluster", []),
-            advice: `${MKE_RESTORE_WARNING}. To restore this archive, add --allow-mke.`,
+            advice: adviceText([MKE_RESTORE_WARNING, "To restore this archive, add --allow-mke."]),
         };
     if (version === undefined) {
         const advice = "Specify the version that the backed-up controller ran with --k0s-version.";

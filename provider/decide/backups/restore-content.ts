@@ -5,6 +5,7 @@
  * The keys are in the API server's EncryptionConfiguration file, which has two possible sources: the backup
  * (`keys.backup`) and the target's `files` input (`keys.inputs`). The backup's file takes precedence.
  */
+import { formatMessage } from "../../basics/message";
 import { keysForResource } from "../../model/settings/encryption";
 import type { SecretSample } from "../../model/recovery/restore";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -76,9 +77,10 @@ export function readableSecrets(situation: RestoreSituation): SecretSample[] {
 export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
     const { keys } = situation;
     if (keys === undefined) return [];
-    const overrideWarning =
-        `${keys.path} differs from the backup's, which is used. Before \`pulumi up\`, put the backup's keys first in the ` +
-        "program's file";
+    const overrideWarning = formatMessage({
+        what: `${keys.path} differs from the backup's, which is used`,
+        advice: "Before `pulumi up`, put the backup's keys first in the program's file.",
+    });
     return [
         // `isOverridden`: both sources provide the file, with different content.
         ...(keys.isOverridden ? [overrideWarning] : []),

@@ -8,6 +8,8 @@
  * - A lost controller is unreachable or missing from the file, so it cannot be fenced. The user must confirm with
  *   `--gone` that it will never start again. `goneAddresses` holds the values of that option.
  */
+import { formatMessage } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import { haveCommonAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../identity/identity";
@@ -17,9 +19,10 @@ import { type Refusal, refuse } from "../plans/refusal";
 import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
 import type { ReachableNode, RestoreSituation } from "./restore-types";
 
-const REPLACE_INSTEAD_ADVICE =
-    "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
-    "`systemctl stop k0scontroller` on every controller.";
+const REPLACE_INSTEAD_ADVICE = adviceText([
+    "Replace dead controllers with `pulumi up` instead.",
+    "To go back to the backup anyway, first run `systemctl stop k0scontroller` on every controller.",
+]);
 
 export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | undefined {
     const nodes = probedHosts(situation);
@@ -32,7 +35,7 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
         const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${formatHosts(running)}`;
         return {
             ...refuse(what, []),
-            advice: `Check \`journalctl -u k0scontroller\` on them. ${REPLACE_INSTEAD_ADVICE}`,
+            advice: adviceText(["Check `journalctl -u k0scontroller` on them.", REPLACE_INSTEAD_ADVICE]),
         };
     }
     // Even an apparent minority may have quorum, because the cluster may have shrunk to these members since the backup.
@@ -43,9 +46,11 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
     if (evidence.length === 0) return undefined;
     return {
         ...refuse("a running controller whose etcd cannot be asked may have quorum", evidence),
-        advice:
-            "If `k0s kubectl get --raw /readyz/etcd` succeeds on that host, the cluster is alive and needs no restore. " +
+        advice: adviceText([
+            "If `k0s kubectl get --raw /readyz/etcd` succeeds on that host, the cluster is alive and needs no " +
+                "restore.",
             "Otherwise run `systemctl stop k0scontroller` there, then run the command again.",
+        ]),
     };
 }
 
@@ -123,9 +128,11 @@ export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal
             "controllers that cannot be fenced could serve a second cluster with the same keys",
             hosts.map((address) => `${address}: ${describeProbeFailure(address)}`),
         ),
-        advice:
-            "List them in the file and make them reachable. If they will never start again with their disks, add " +
-            `\`${hosts.map((address) => `--gone ${address}`).join(" ")}\`.`,
+        advice: adviceText([
+            "List them in the file and make them reachable.",
+            "If they will never start again with their disks, add " +
+                `\`${hosts.map((address) => `--gone ${address}`).join(" ")}\`.`,
+        ]),
     };
 }
 
@@ -136,7 +143,10 @@ export function survivorWarnings(situation: RestoreSituation): string[] {
     if (nodesWithData.length === 0) return [];
     return nodesWithData.length >= estimateQuorumSize(situation)
         ? [
-              `a majority still has its etcd data. To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead`,
+              formatMessage({
+                  what: "a majority still has its etcd data",
+                  advice: `To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead.`,
+              }),
           ]
         : [`the etcd data on ${names} is probably newer than the backup. It is kept, but not used`];
 }

@@ -5,6 +5,7 @@
  * `situation.others` holds the hosts that the user has listed, except the host that receives the backup. Each is a
  * `SurveyedNode`. A host that could be inspected over SSH is also a `ReachableNode`.
  */
+import { formatMessage } from "../../basics/message";
 import { haveCommonAddress } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
 import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
@@ -84,7 +85,10 @@ export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): s
         warnings.push(`--gone is ignored for ${addressOf(node)}, which is a reachable worker`);
     if (hostsMissingFromBackup.length > 0) {
         warnings.push(
-            `the backup has no Node for ${hostsMissingFromBackup.join(", ")}. They register again, and the pods that run on them are stopped`,
+            formatMessage({
+                what: `the backup has no Node for ${hostsMissingFromBackup.join(", ")}`,
+                advice: "They register again, and the pods that run on them are stopped.",
+            }),
         );
     }
     return warnings;

@@ -8,6 +8,7 @@
  * A dead controller also blocks the delete of a healthy controller. That delete uses this file too, with the healthy
  * controller in the place of the "joining node".
  */
+import { adviceText } from "../../basics/errors";
 import { permitRemovalAdvice } from "../../model/waivers";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
@@ -214,13 +215,16 @@ export function withPredecessorAdvice(
     attemptedHosts: readonly string[],
 ): Refusal {
     const withAdvice = (extraAdvice: string | undefined): Refusal =>
-        extraAdvice === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${extraAdvice}`.trim() };
+        extraAdvice === undefined ? refusal : { ...refusal, advice: adviceText([refusal.advice, extraAdvice]) };
     // The removal skips a host that responds to SSH. That is why a node can still block after an attempt to remove it.
     const reachablePredecessor = blocking.find(({ node }) => attemptedHosts.includes(node.host));
     if (reachablePredecessor !== undefined)
         return withAdvice(
-            `${reachablePredecessor.node.host} responds to SSH; to have it removed as dead, power it off, which gives up its local volumes. ` +
+            adviceText([
+                `${reachablePredecessor.node.host} responds to SSH; to have it removed as dead, power it off, which ` +
+                    "gives up its local volumes.",
                 `Otherwise first remove it in a run that adds no ${context.kind}.`,
+            ]),
         );
     if (context.kind === "controller") return withAdvice(adviceOnDeadControllers(context, cluster));
     const unpermitted = blocking.filter(({ mayRemoveUnreachable }) => !mayRemoveUnreachable).map(({ node }) => node);

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -54,10 +55,11 @@ export function refuseUnreachable(
         // Repeat the check before failing, because a node that has just died still looks alive.
         shouldRecheck: true,
         recheckSeconds: LIVENESS_RECHECK_SECONDS,
-        advice:
-            "If the machine has a new key, set `connection.hostKey` to it (on the machine: " +
-            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`), run `pulumi up`, then retry the removal. " +
+        advice: adviceText([
+            "If the machine has a new key, set `connection.hostKey` to it (on the machine: `ssh-keygen -lf " +
+                "/etc/ssh/ssh_host_ed25519_key.pub`), run `pulumi up`, then retry the removal.",
             'If another machine now has this address, `onUnreachable: "remove-from-cluster"` drains and ' +
-            "removes the node without resetting its machine.",
+                "removes the node without resetting its machine.",
+        ]),
     };
 }

@@ -2,6 +2,7 @@
  * A node is "wiped" if the program keeps it, but its host no longer has k0s. Only its own update rebuilds it, in a run
  * that has announced the rebuild (safety.md 42). This file decides what such a node means for the other nodes.
  */
+import { adviceText } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
 import { type ClusterFacts, type NodeObject, tryParseMemberId, type WipedNode } from "../../model/cluster";
@@ -43,10 +44,12 @@ export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNode
             hosts,
             "--refresh",
         );
-    return (
-        `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then applies this change. ` +
-        `If Pulumi runs this step before the rebuild, as with \`dependsOn\`, first run \`${rebuildCommand(wipedNodes)}\`.`
-    );
+    return adviceText([
+        `k0s was wiped from ${names}: run \`pulumi up --refresh\`, which announces the rebuild and then ` +
+            "applies this change.",
+        "If Pulumi runs this step before the rebuild, as with `dependsOn`, first run " +
+            `\`${rebuildCommand(wipedNodes)}\`.`,
+    ]);
 }
 
 /** Rebuilds the nodes without waiting for the resources that they depend on. */

@@ -1,4 +1,5 @@
 /** Gives each declared value that differs on the host one outcome, from the table `OUTCOMES`. */
+import { adviceText } from "../../basics/errors";
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
@@ -128,7 +129,7 @@ export function lackingValuesWarning(
     const advice = new Set(names.map((name) => applyAdviceFor(name, encryptionFileOf(actualValues?.config))));
     return (
         `the node was adopted as it was, and keeps its own values instead of the program's: ${shortList(names, 20)}. ` +
-        [...advice].join(" ")
+        adviceText([...advice])
     );
 }
 
@@ -137,7 +138,10 @@ function applyAdviceFor(name: string, keyFile: string): string {
     if (name === keyFile)
         return `Do not overwrite ${name}, which has the keys of the stored Secrets: put the host's content into the program first.`;
     if (name.startsWith("/"))
-        return "To apply a file, write the program's content to that path on the host. To keep it, put the host's content into the program.";
+        return adviceText([
+            "To apply a file, write the program's content to that path on the host.",
+            "To keep it, put the host's content into the program.",
+        ]);
     return findSettingRow(name)?.effect === "fixed"
         ? `${name} cannot change in a running cluster, so delete it from the program.`
         : "To apply settings and taints, leave them out for one `pulumi up`, then add them again.";

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { MembershipProtocol } from "./membership-protocol";
 import { formatCount } from "../../basics/text";
 import { majority } from "../../model/membership/majority";
@@ -48,13 +49,17 @@ const RECOVER_QUORUM_ADVICE =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
     `${START_REQUIRES_DATA_WARNING} ${RESTORE_ADVICE}`;
 /** Advice for the last controller, whose removal destroys the cluster. */
-export const LAST_CONTROLLER_ADVICE =
-    'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a ' +
-    "standalone resource), run `pulumi up` to store the setting, then remove it. To keep the cluster, add another controller first.";
+export const LAST_CONTROLLER_ADVICE = adviceText([
+    'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane ' +
+        '(`onLastController: "reset"` on a standalone resource), run `pulumi up` to store the setting, ' +
+        "then remove it.",
+    "To keep the cluster, add another controller first.",
+]);
 /** Advice for a member that is not yet a voter. */
-export const UNFINISHED_JOIN_ADVICE =
-    "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
-    "resource, or see the runbook.";
+export const UNFINISHED_JOIN_ADVICE = adviceText([
+    "Wait until the member becomes a voter.",
+    "If it never will, remove it from etcd first: remove its resource, or see the runbook.",
+]);
 
 /** The quorum rule for removing a member (safety.md 8). */
 export function mayRemove(removal: MemberRemoval): QuorumDecision {
@@ -82,18 +87,24 @@ function denyIfBelowMinimum(removal: MemberRemoval): QuorumDecision | undefined 
     if (!targetHealthy && !targetUnknown) return undefined;
     const belowLimitText = `would be left, fewer than cluster.minControllers (${minControllers})`;
     if (voters - 1 < minControllers) {
-        const advice =
-            'To destroy an MkeControlPlane, first apply `onDestroy: "reset"` with `pulumi up`. ' +
-            "To keep the cluster, add another controller first, or lower `cluster.minControllers`. For a host that was deleted from an MkeControlPlane, " +
-            "run `pulumi up` without `--target`. Otherwise the stored limit applies: run `pulumi up` with the lower limit while the " +
-            "resource is still in the program.";
+        const advice = adviceText([
+            'To destroy an MkeControlPlane, first apply `onDestroy: "reset"` with `pulumi up`.',
+            "To keep the cluster, add another controller first, or lower `cluster.minControllers`.",
+            "For a host that was deleted from an MkeControlPlane, run `pulumi up` without `--target`.",
+            "Otherwise the stored limit applies: run `pulumi up` with the lower limit while the resource is " +
+                "still in the program.",
+        ]);
         return denyByLimit(`${formatCount(voters - 1, "controller")} ${belowLimitText}`, advice);
     }
     const remainingHealthy = healthy - (targetHealthy ? 1 : 0);
     return remainingHealthy < minControllers
         ? deny(
               `${formatCount(remainingHealthy, "healthy controller")} ${belowLimitText}`,
-              `${RECOVER_OTHERS_ADVICE} Or lower \`cluster.minControllers\`; a deleted resource has its stored limit, so declare it until \`pulumi up\` has stored the new one.`,
+              adviceText([
+                  RECOVER_OTHERS_ADVICE,
+                  "Or lower `cluster.minControllers`; a deleted resource has its stored limit, so declare it until " +
+                      "`pulumi up` has stored the new one.",
+              ]),
           )
         : undefined;
 }
@@ -111,7 +122,7 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
     if (healthy < voters)
         return deny(
             `${describeVoters(healthy, voters)}; all must be healthy to add a controller`,
-            `${RECOVER_OTHERS_ADVICE} ${REMOVE_BEFORE_JOIN_ADVICE}`,
+            adviceText([RECOVER_OTHERS_ADVICE, REMOVE_BEFORE_JOIN_ADVICE]),
         );
     return { ok: true };
 }

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { UnresponsiveEtcd, ReachableSituation } from "../plans/plan-types";
@@ -32,10 +33,12 @@ export function refuseUnverifiedEtcd(
         ...refuse("the host's etcd does not respond and may belong to a separate cluster", evidence, "second-cluster"),
         // The failure may be transient, so probe again before reporting the refusal.
         shouldRecheck: true,
-        advice:
-            "A reset would destroy the host's etcd data. Make its etcd reachable (if sshd forbids forwarding with " +
-            "`DisableForwarding` or `AllowTcpForwarding`, lift that or set `connection.tunnel`), or, if you are certain that the data is not needed, run " +
-            "`systemctl stop k0scontroller` on the host.",
+        advice: adviceText([
+            "A reset would destroy the host's etcd data.",
+            "Make its etcd reachable. If sshd forbids forwarding with `DisableForwarding` or " +
+                "`AllowTcpForwarding`, lift that or set `connection.tunnel`.",
+            "Or, if you are certain that the data is not needed, run `systemctl stop k0scontroller` on the host.",
+        ]),
     };
 }
 

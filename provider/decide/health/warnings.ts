@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { ETCD_NEARLY_FULL_ADVICE, ETCD_FULL_ADVICE } from "../../basics/etcd-space";
 import { isEtcdNearlyFull } from "../../model/settings/etcd-quota";
 import type { ClusterFacts } from "../../model/cluster";
@@ -18,5 +19,10 @@ export function certificateAndEtcdWarnings(
 function spaceWarnings(space: ClusterFacts["etcdSpace"]): string[] {
     if (space === undefined || !isEtcdNearlyFull(space)) return [];
     const [size, quota] = [space.size, space.quota].map((bytes) => Math.round(bytes / MIB));
-    return [`etcd's database uses ${size} MiB of its ${quota} MiB quota. ${ETCD_NEARLY_FULL_ADVICE}`];
+    return [
+        formatMessage({
+            what: `etcd's database uses ${size} MiB of its ${quota} MiB quota`,
+            advice: ETCD_NEARLY_FULL_ADVICE,
+        }),
+    ];
 }

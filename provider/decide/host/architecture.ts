@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/versions/k0s-version";
 import type { NodeLocalBalancerType } from "../../model/checks/network";
@@ -27,8 +28,12 @@ export function selectNodeLocalBalancer(
 /** Warns if k0s's default Envoy image cannot run on a joining node. Call it only if the cluster uses that image. */
 export function envoyWarning(arch: string): string | undefined {
     if (!ARCHS_WITHOUT_ENVOY.includes(arch)) return undefined;
-    return (
-        `the cluster's node-local load balancer is Envoy, which has no image for ${arch}, so pods on this node will not reach the API. ` +
-        "Set `spec.network.nodeLocalLoadBalancing.type` to `Traefik` on the controllers (k0s 1.36 or later), or use `spec.api.externalAddress`."
-    );
+    return formatMessage({
+        what: `the cluster's node-local load balancer is Envoy, which has no image for ${arch}`,
+        evidence: "Pods on this node will not reach the API.",
+        advice: [
+            "Set `spec.network.nodeLocalLoadBalancing.type` to `Traefik` on the controllers (k0s 1.36 or later).",
+            "Or use `spec.api.externalAddress`.",
+        ],
+    });
 }

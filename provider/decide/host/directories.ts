@@ -2,6 +2,7 @@
  * Removing a node resets its host, which empties the directories that the inputs `dataDir` and `kubeletRootDir` specify
  * (safety.md 15). These checks keep a reset away from the wrong directories and from other applications' files.
  */
+import { adviceText } from "../../basics/errors";
 import type { Directories } from "../../model/host";
 import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
@@ -44,9 +45,11 @@ export function refuseDirectoryMismatch({
             [`${mismatch.source}: ${descriptions.join("; ")}`],
             "directories",
         ),
-        advice:
-            `Set ${correctedInputs}. If the node is already in state, run \`pulumi refresh\` first, so that this change is ` +
-            "an update and not a replacement.",
+        advice: adviceText([
+            `Set ${correctedInputs}.`,
+            "If the node is already in state, run `pulumi refresh` first, so that this change is an update and " +
+                "not a replacement.",
+        ]),
     };
 }
 

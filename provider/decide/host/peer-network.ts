@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { normalizeAddress } from "../../model/addresses";
 
 export interface PeerNetworkFacts {
@@ -21,15 +22,19 @@ export function peerNetworkNotes({ addresses, chosenAddress, peers, helper }: Pe
     const notes: string[] = [];
     if (isOutsidePeerNetwork) {
         notes.push(
-            `the etcd peer address will be ${chosenAddress}, on a different network from the existing ` +
-                `members (${peers.join(", ")}); the machine also has ${addressOnPeerNetwork}: set privateAddress to ` +
-                "choose",
+            formatMessage({
+                what: `the etcd peer address will be ${chosenAddress}, on a different network from the existing members`,
+                evidence: [`the members are at ${peers.join(", ")}`, `the machine also has ${addressOnPeerNetwork}`],
+                advice: "Set `privateAddress` to choose.",
+            }),
         );
     }
     if (helperUsesTwoNetworks) {
         notes.push(
-            `the API server and etcd will share the address ${chosenAddress}, but the helper controller ` +
-                `uses separate networks for them (${helper.api} and ${helper.peer})`,
+            formatMessage({
+                what: `the API server and etcd will share the address ${chosenAddress}`,
+                evidence: `an existing controller uses separate networks for them (${helper.api} and ${helper.peer})`,
+            }),
         );
     }
     return notes;

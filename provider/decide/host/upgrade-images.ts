@@ -1,4 +1,5 @@
 /** Detects pinned images that an upgrade would not update, and airgap bundles that lack the new release's images. */
+import { formatMessage } from "../../basics/message";
 import { isSameKubernetesVersion, minorsBehind } from "../../model/versions/k0s-version";
 import type { ImageSettings } from "../../model/settings/images";
 import type { DaemonSet } from "../../model/checks/system-pods";
@@ -18,10 +19,13 @@ export function pinnedImagesWarning(
         name === "kubeproxy" ? minorsBehind(version, to) !== 0 : minorsBehind(from, to) > 0,
     );
     if (stalePins.length === 0) return undefined;
-    return (
-        `\`spec.images\` pins ${stalePins.map((pin) => pin.join(" ")).join(", ")}, which the upgrade does not change. ` +
-        `Compare with \`k0s airgap list-images\` of ${to}, or remove the versions to follow k0s's defaults.`
-    );
+    return formatMessage({
+        what: `\`spec.images\` pins ${stalePins.map((pin) => pin.join(" ")).join(", ")}, which the upgrade does not change`,
+        advice: [
+            `Compare with \`k0s airgap list-images\` of ${to}.`,
+            "Or remove the versions to follow k0s's defaults.",
+        ],
+    });
 }
 
 /**
@@ -60,8 +64,9 @@ function kubeProxyTags(images: readonly string[]): string[] {
 /** `images` are the names of the images in the node's containerd. */
 export function missingImagesWarning(images: readonly string[], targetVersion: string): string | undefined {
     if (hasKubeProxy(images, targetVersion)) return undefined;
-    return (
-        `the cluster pulls no images (default_pull_policy: Never), and this node has no kube-proxy image for k0s ${targetVersion}. ` +
-        "Its upgraded system pods will not start: add that release's airgap bundle to `files`."
-    );
+    return formatMessage({
+        what: `this node has no kube-proxy image for k0s ${targetVersion}, so its upgraded system pods will not start`,
+        evidence: "the cluster pulls no images (default_pull_policy: Never)",
+        advice: "Add that release's airgap bundle to `files`.",
+    });
 }

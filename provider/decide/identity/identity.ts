@@ -6,6 +6,8 @@
  * is a random ID that each `create` generates, so it distinguishes a node from its replacement. Both values are stored
  * in the Node's annotations and in the host's marker.
  */
+import { adviceToPaste } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { addressesOf, haveCommonAddress, isSameMachine } from "../../model/addresses";
 import type { HostFacts, HostMarker } from "../../model/host";
@@ -223,28 +225,41 @@ function ownerAdvice(owner: string, kind: NodeKind | undefined, claimant: string
     const { stack, parents, name } = parseOwner(owner);
     const claimantParts = parseOwner(claimant);
     if (stack !== claimantParts.stack) {
-        return (
-            `To move the node to this stack, remove its resource from the program of ${stack} and from that stack's state ` +
-            '(`pulumi state delete`), then set `adopt: "takeOver"` here for one `pulumi up`.'
-        );
+        return adviceText([
+            `To move the node to this stack, remove its resource from the program of ${stack} and from that ` +
+                "stack's state (`pulumi state delete`).",
+            'Then set `adopt: "takeOver"` here for one `pulumi up`.',
+        ]);
     }
     const quotedName = JSON.stringify(name);
-    const intro = `The node belongs to the resource ${quotedName} of this stack. If you renamed or moved that resource, give the new one the option`;
-    const componentHint = "For a host of a component, options go in its entry: `{ host, opts: { aliases } }`.";
+    const owned = `The node belongs to the resource ${quotedName} of this stack.`;
+    const intro = "If you renamed or moved that resource, give the new one the option";
+    const componentHint = adviceToPaste(
+        "For a host of a component, options go in its entry:",
+        "{ host, opts: { aliases } }",
+    );
     if (parents !== "") {
         const option =
             kind === undefined
-                ? `\`aliases: [{ name: ${quotedName}, parent }]\`, where \`parent\` is its previous component (${parents})`
-                : `\`aliases: [${JSON.stringify(buildNodeUrn(owner, kind))}]\``;
-        return `${intro} ${option}. ${componentHint}`;
+                ? adviceToPaste(
+                      `${intro} below, where \`parent\` is its previous component (${parents}):`,
+                      `aliases: [{ name: ${quotedName}, parent }]`,
+                  )
+                : adviceToPaste(`${intro}:`, `aliases: [${JSON.stringify(buildNodeUrn(owner, kind))}]`);
+        return adviceText([owned, option, componentHint]);
     }
     const mayHaveLegacyMarker = name === claimantParts.name && claimantParts.parents !== "";
-    return (
-        `${intro} \`aliases: [{ name: ${quotedName} }]\`, or after a move into a component ` +
-        `\`aliases: [{ name: ${quotedName}, parent: pulumi.rootStackResource }]\`. ${componentHint}` +
+    return adviceText([
+        owned,
+        adviceToPaste(`${intro}:`, `aliases: [{ name: ${quotedName} }]`),
+        adviceToPaste(
+            "Or, after a move into a component:",
+            `aliases: [{ name: ${quotedName}, parent: pulumi.rootStackResource }]`,
+        ),
+        componentHint,
         // The markers of release 0.1.0 do not include parent components.
-        (mayHaveLegacyMarker
-            ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.'
-            : "")
-    );
+        mayHaveLegacyMarker
+            ? 'If release 0.1.0 created the resource where it is now, set `adopt: "takeOver"` for one `up`.'
+            : undefined,
+    ]);
 }

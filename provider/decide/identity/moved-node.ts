@@ -4,6 +4,7 @@
  * For example, the user moves host w1 from resource `a` to resource `b`. The marker on w1 still records `a` as the
  * owner. The user can link the two resources with a Pulumi alias, or let `b` claim the node with `adopt: "takeOver"`.
  */
+import { adviceText } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { DeclaredNode } from "../../model/program/manifest";
@@ -53,10 +54,11 @@ export function adviceIfAliasImpossible({ inputs, host, run }: Facts): string | 
     if (resources === undefined) return undefined;
     const operation = host?.marker?.operation;
     if (operation?.kind === "add")
-        return (
-            `Its join as ${JSON.stringify(parseOwner(operation.owner).name)} was interrupted, so the state may have nothing that an alias could rename. ` +
-            'Set `adopt: "takeOver"` for one `pulumi up`, which finishes the join under the new name.'
-        );
+        return adviceText([
+            `Its join as ${JSON.stringify(parseOwner(operation.owner).name)} was interrupted, so the state may ` +
+                "have nothing that an alias could rename.",
+            'Set `adopt: "takeOver"` for one `pulumi up`, which finishes the join under the new name.',
+        ]);
     const { from, to } = resources;
     // A declared resource has a cluster ID only if it already exists.
     if (from === undefined && to?.clusterId === undefined) return undefined;

@@ -3,6 +3,7 @@
  * node's disk has the same marker and etcd data, and often the same host key. So the cluster must confirm that the node
  * runs on this very host.
  */
+import { adviceText } from "../../basics/errors";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
@@ -12,9 +13,12 @@ import { findHostMember } from "../etcd/host-member";
 import { isOtherMachine } from "./identity";
 import { compareMachineIds } from "../../model/membership/machine-id";
 
-export const READOPT_ADVICE =
-    "The host may be a copy of the node's disk. If it is the node itself with a new machine ID, make sure that k0s runs " +
-    "on it. Then remove the resource with `pulumi state delete`, and run `pulumi up` with the host in the program, which adopts the node again.";
+export const READOPT_ADVICE = adviceText([
+    "The host may be a copy of the node's disk.",
+    "If it is the node itself with a new machine ID, make sure that k0s runs on it.",
+    "Then remove the resource with `pulumi state delete`, and run `pulumi up` with the host in the " +
+        "program, which adopts the node again.",
+]);
 
 /** Sets `formerMachineId`, and makes the marker count again, if the host proves to be the stored machine. */
 export function recognizeMachine(host: HostFacts, state: KnownNode, cluster: ClusterFacts): HostFacts {

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { Drift } from "../../model/drift";
 import { describeDrift } from "../../model/drift-sentences";
 import { type HostFacts, registeredNodeName } from "../../model/host";
@@ -47,9 +48,10 @@ export function refuseRestartIfRenamed(
     const newName = findChangedNodeName(host, nodeName);
     if (newName === undefined) return undefined;
     const what = `${describeHostRename(newName, nodeName)}: restarting k0s would disconnect the kubelet from the cluster`;
-    const advice =
-        `Restore the host name (run \`hostnamectl set-hostname ${nodeName}\` on the host; k0s needs no restart), or change ` +
-        "`triggers`, which resets the host and rejoins it under the new name.";
+    const advice = adviceText([
+        `Restore the host name: run \`hostnamectl set-hostname ${nodeName}\` on the host; k0s needs no restart.`,
+        "Or change `triggers`, which resets the host and rejoins it under the new name.",
+    ]);
     return { ...refuse(what, [], "renamed-machine"), advice };
 }
 

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import { isFlagEnabled } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
@@ -40,10 +41,12 @@ function roleMismatchAdvice(declaredRole: Role, { units, status }: HostFacts): s
 
 /** Pulumi creates before it deletes, so one run cannot hand a host from one resource to another. */
 function roleChangeAdvice(from: NodeKind, to: NodeKind): string {
-    return (
-        `Making it a ${to} takes two runs. First remove the host from the program in both roles and run \`pulumi up\`, which ` +
-        `drains and resets the ${from}. Then add it as a ${to} and run \`pulumi up\` again.`
-    );
+    return adviceText([
+        `Making it a ${to} takes two runs.`,
+        "First remove the host from the program in both roles and run `pulumi up`, which drains and resets " +
+            `the ${from}.`,
+        `Then add it as a ${to} and run \`pulumi up\` again.`,
+    ]);
 }
 
 function detectRole(units: HostFacts["units"], status: HostFacts["status"]): Role | "single" | undefined {

@@ -1,4 +1,5 @@
 /** Decides what a run does about the joins that Pulumi never stored (safety.md 41). */
+import { formatMessage } from "../../basics/message";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex, type NodeObject, tryParseMemberId } from "../../model/cluster";
 import type { DepartingNode } from "../../model/program/intent";
@@ -71,18 +72,27 @@ export function refuseOverObstacle(join: UnstoredJoin): Refusal {
 
 /** The run cannot tell a part of the program that is still to come from one that was deleted. */
 export function describeUndecidedJoin(join: UnstoredJoin): string {
-    return (
-        `${describeUnstoredJoin(join)}, has not been declared so far. Unless the program declares it after an \`await\`, ` +
-        `it is removed and ERASED if this run deletes a node. Otherwise it may stay in the cluster without a resource, so do not terminate its machine. ${redeclareAdvice(join)}`
-    );
+    return formatMessage({
+        what: `${describeUnstoredJoin(join)}, has not been declared so far`,
+        evidence: [
+            "Unless the program declares it after an `await`, it is removed and ERASED if this run deletes a node.",
+            "Otherwise it may stay in the cluster without a resource, so do not terminate its machine.",
+        ],
+        advice: redeclareAdvice(join),
+    });
 }
 
 export function describeStrayVoter({ owner, host, nodeName }: UnstoredJoin): string {
-    return (
-        `the etcd member on ${host} has this stack's mark, but no resource. It counts towards quorum, so do not terminate its machine. ` +
-        `To adopt it, declare ${host} as ${JSON.stringify(parseOwner(owner).name)} and run \`pulumi up\`. To remove it, then undo that edit and run again. ` +
-        `To leave it unmanaged and end this warning, run \`kubectl annotate etcdmember ${nodeName} ${RESOURCE_ANNOTATION}-\`.`
-    );
+    return formatMessage({
+        what: `the etcd member on ${host} has this stack's mark, but no resource`,
+        evidence: "It counts towards quorum, so do not terminate its machine.",
+        advice: [
+            `To adopt it, declare ${host} as ${JSON.stringify(parseOwner(owner).name)} and run \`pulumi up\`.`,
+            "To remove it, then undo that edit and run again.",
+            `To leave it unmanaged and end this warning, run \`kubectl annotate etcdmember ${nodeName} ` +
+                `${RESOURCE_ANNOTATION}-\`.`,
+        ],
+    });
 }
 
 export function redeclareAdvice({ owner, host }: UnstoredJoin): string {

@@ -5,6 +5,7 @@
  * A stack may bootstrap only once. Its permission is a "ticket": a random ID, stored both in the Pulumi state and in
  * the first controller's marker. Once the cluster exists, the marker names the cluster, and the ticket is spent.
  */
+import { adviceText } from "../../basics/errors";
 import { findTicketMarker } from "../../model/membership/bootstrap";
 import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
@@ -52,9 +53,12 @@ export interface BootstrapPlan {
 
 export type BootstrapDecision = BootstrapPlan | { readonly kind: "exists"; readonly why: string } | Refusal;
 
-const NOT_BLANK_ADVICE =
-    "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
-    `${START_REQUIRES_DATA_WARNING} For a new cluster, every listed host must be reachable and blank.`;
+const NOT_BLANK_ADVICE = adviceText([
+    "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the " +
+        "cluster is then adopted.",
+    START_REQUIRES_DATA_WARNING,
+    "For a new cluster, every listed host must be reachable and blank.",
+]);
 
 /** The inputs by which a program states that its cluster exists already. */
 export function inputsRequiringCluster({ cluster, adopt }: NodeInputs): string[] {

@@ -12,6 +12,7 @@
  *   before the operation.
  * - `cluster.helperController` describes the existing controller through which the cluster was inspected.
  */
+import { adviceText } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf } from "../../model/inputs";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
@@ -48,8 +49,10 @@ import {
     planResumption,
 } from "./resume-add";
 
-const FINISH_REMOVAL_ADVICE =
-    "This node's removal was interrupted. To finish it, run `pulumi up` with the program that dropped this host. The host can then join again.";
+const FINISH_REMOVAL_ADVICE = adviceText([
+    "This node's removal was interrupted.",
+    "To finish it, run `pulumi up` with the program that dropped this host. The host can then join again.",
+]);
 
 /**
  * Plans a join or an adoption, or refuses it. Changes nothing. Wrong roles and separate etcd clusters are refused
@@ -108,7 +111,7 @@ function refuseJoinIfAdoptRequired({ isNew, inputs }: ReachableSituation, { step
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
         ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
-        advice: 'Check `host` and `cluster`. To let the host join, set `adopt: "unmarked"`.',
+        advice: adviceText(["Check `host` and `cluster`.", 'To let the host join, set `adopt: "unmarked"`.']),
     };
 }
 

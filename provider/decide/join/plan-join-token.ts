@@ -1,4 +1,6 @@
 /** Decides whether a cluster can issue a long-lived worker token, what its user data installs, and when it is replaced. */
+import { formatMessage } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import { formatHostPort, haveCommonAddress, type HostPort } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { JoinTokenState, WorkerTemplate } from "../../model/options/join-token";
@@ -15,9 +17,10 @@ const HOUR_MS = 3_600_000;
 /** Allows for a local clock that is ahead of the cluster's. */
 const CLOCK_MARGIN_MS = 5 * 60_000;
 
-const ADDRESS_ADVICE =
-    "Set `spec.api.externalAddress` in the controllers' `k0sConfig` to a load balancer or a virtual IP. " +
-    "Node-local load balancing is not enough, because it starts after the join.";
+const ADDRESS_ADVICE = adviceText([
+    "Set `spec.api.externalAddress` in the controllers' `k0sConfig` to a load balancer or a virtual IP.",
+    "Node-local load balancing is not enough, because it starts after the join.",
+]);
 
 export interface JoinFacts {
     readonly cluster: ClusterFacts;
@@ -65,9 +68,10 @@ export function planJoinToken(facts: JoinFacts, template: WorkerTemplate): JoinT
         installFlags: template.installFlags,
     } as const;
     const newestVersion = controllerVersions(cluster).at(-1) ?? k0sVersion;
-    const versionWarning =
-        `the user data installs k0s ${k0sVersion}, which a controller still runs. ` +
-        `Run \`pulumi up\` again once all controllers run ${newestVersion}.`;
+    const versionWarning = formatMessage({
+        what: `the user data installs k0s ${k0sVersion}, which a controller still runs`,
+        advice: `Run \`pulumi up\` again once all controllers run ${newestVersion}.`,
+    });
     return {
         kind: "issue",
         joinAddress: joinAddressOf(externalServer),

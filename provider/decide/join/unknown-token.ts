@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import type { HostFacts } from "../../model/host";
 import type { AddPlan } from "../plans/plan";
 import { ownershipMarkerOf } from "../identity/identity";
@@ -24,9 +25,14 @@ export function unknownTokenWarning(
     if (steps.kind === "join" || resumedOperation !== undefined) return undefined;
     const marker = ownershipMarkerOf(host);
     if (marker !== undefined && knownTokens.includes(marker.token)) return undefined;
-    return (
-        "taking over a node that is marked with this resource's name, but with an ownership token that is not in this stack's state. " +
-        "This is expected after an interrupted `pulumi up` or lost state. Otherwise a stack of the same name on another backend " +
-        "manages this node too: run `pulumi state delete` for it in one stack and remove it from that program, then `pulumi up --refresh` in the other."
-    );
+    return formatMessage({
+        what: "taking over a node that is marked with this resource's name, but is not recorded in this stack's state",
+        evidence: [
+            "This is expected after an interrupted `pulumi up` or lost state.",
+            "Otherwise a stack of the same name on another backend manages this node too.",
+        ],
+        advice:
+            "In that case, run `pulumi state delete` for it in one stack and remove it from that program, then " +
+            "`pulumi up --refresh` in the other.",
+    });
 }

@@ -3,6 +3,8 @@
  * working on the host, while another tool is upgrading the cluster, or if versions conflict. They block every
  * operation, repairs included (safety.md 22).
  */
+import { formatMessage } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
@@ -53,14 +55,22 @@ export function upgradeWarnings(cluster: ClusterFacts, autopilotPlans: readonly 
         const advice = isRefused
             ? "Until they match, every join, removal, repair and change of settings is refused"
             : `To finish the upgrade, set \`k0s.version\` to ${versions.at(-1)} with \`upgrade: "in-place"\``;
-        return [`the controllers run k0s ${versions.join(" and ")}, although no upgrade is running. ${advice}`];
+        return [
+            formatMessage({
+                what: `the controllers run k0s ${versions.join(" and ")}, although no upgrade is running`,
+                advice: `${advice}.`,
+            }),
+        ];
     }
     return plans
         .filter(({ advancedAt = cluster.now }) => cluster.now - advancedAt > STALLED_MINUTES * 60_000)
-        .map(
-            ({ name }) =>
-                `autopilot plan ${name} has not advanced for over ${STALLED_MINUTES} minutes, and blocks every join, removal and ` +
-                `repair. If it is stuck, cancel it from a controller: \`k0s kubectl delete plan ${name}\``,
+        .map(({ name }) =>
+            formatMessage({
+                what:
+                    `autopilot plan ${name} has not advanced for over ${STALLED_MINUTES} minutes, and blocks every join, ` +
+                    "removal and repair",
+                advice: `If it is stuck, cancel it from a controller: \`k0s kubectl delete plan ${name}\`.`,
+            }),
         );
 }
 
@@ -72,8 +82,10 @@ export function upgradeWarnings(cluster: ClusterFacts, autopilotPlans: readonly 
 function versionConflictAdvice(plans: readonly AutopilotPlanObject[]): string {
     const [plan] = plans;
     if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";
-    return (
-        "Wait for the plan to finish, then run again. A stopped k0s can block the plan: start it manually on its " +
-        `host, or cancel the plan from a controller: \`k0s kubectl delete plan ${plan.name}\`. ${START_REQUIRES_DATA_WARNING}`
-    );
+    return adviceText([
+        "Wait for the plan to finish, then run again.",
+        "A stopped k0s can block the plan: start it manually on its host, or cancel the plan from a " +
+            `controller: \`k0s kubectl delete plan ${plan.name}\`.`,
+        START_REQUIRES_DATA_WARNING,
+    ]);
 }

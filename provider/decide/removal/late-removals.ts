@@ -35,11 +35,10 @@ export function refuseLateRemovals(
     };
     const blockingControllers = recordedControllers(cluster, []).filter(isDeleted).filter(blocksWorkerUpgrade);
     if (blockingControllers.length === 0) return undefined;
-    const what =
-        `Pulumi would remove ${shortList(blockingControllers.map(({ host }) => host))} only at the end of this run, but the workers cannot move to a ` +
-        "new minor version while an older controller is running";
+    const lateRemoval = `Pulumi would remove ${shortList(blockingControllers.map(({ host }) => host))} only at the end of this run`;
+    const what = "the workers cannot move to a new minor version while an older controller is running";
     return {
-        ...refuse(what, [], "upgrade-refused"),
+        ...refuse(what, [lateRemoval], "upgrade-refused"),
         stage: PLANNING_UPGRADE,
         advice: "Apply the change of `hosts` with the previous `k0s.version` first, then change the version in a second `pulumi up`.",
     };

@@ -11,6 +11,7 @@
  *
  * Each `refuse…` function returns a `Refusal`, or undefined if its check passes. `"what" in x` tests for a `Refusal`.
  */
+import { adviceText } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
@@ -245,9 +246,10 @@ function refuseSameNameMember({ role, state, cluster, nodeName }: RemovalSituati
     const sameNameMember = cluster.members.find(({ name }) => name.toLowerCase() === nodeName);
     if (sameNameMember === undefined) return undefined;
     const what = `etcd lists ${describeMember(sameNameMember)}, which may belong to this node: state has no member ID`;
-    const advice =
-        "If the machine is reachable, run `pulumi refresh` to record its member ID. If it is gone for " +
-        "good, remove the member as described in the runbook, then run again.";
+    const advice = adviceText([
+        "If the machine is reachable, run `pulumi refresh` to record its member ID.",
+        "If it is gone for good, remove the member as described in the runbook, then run again.",
+    ]);
     return { ...refuse(what, [], "ghost-member"), advice };
 }
 
@@ -258,10 +260,11 @@ function refuseUnownedMember(
 ): Refusal | undefined {
     if (isOwnMember(member, situation)) return undefined;
     const what = `the etcd member at ${situation.peerAddress} cannot be confirmed to belong to this node`;
-    const advice =
+    const advice = adviceText([
         "If the member belongs to another controller, this node no longer exists: remove the resource with " +
-        "`pulumi state delete`. If it belongs to this node, remove the member as described in the runbook, " +
-        "then run again.";
+            "`pulumi state delete`.",
+        "If it belongs to this node, remove the member as described in the runbook, then run again.",
+    ]);
     return { ...refuse(what, evidence, "ghost-member"), advice };
 }
 
@@ -355,10 +358,12 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
     };
 }
 
-const STRANDED_ADVICE =
-    "Point the workers at a load balancer or at a controller that stays, as the runbook shows, then run again. " +
-    "A run redirects only its own workers, if a controller stays and their SSH works. If `--target` or `--exclude` left them out, run again without it. " +
-    DELETE_ORDER_ADVICE;
+const STRANDED_ADVICE = adviceText([
+    "Point the workers at a load balancer or at a controller that stays, as the runbook shows, then " + "run again.",
+    "A run redirects only its own workers, if a controller stays and their SSH works. If `--target` or " +
+        "`--exclude` left them out, run again without it.",
+    DELETE_ORDER_ADVICE,
+]);
 
 /**
  * Returns the etcd steps that clean up after an interrupted operation. Returns undefined if the record does not show

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { unmanagedDropInsOf } from "../host/drop-ins";
@@ -65,11 +66,12 @@ function refuseCustomEtcdDir({
     if (customDirReason === undefined) return undefined;
     return {
         ...refuse(`it cannot be rebuilt: ${customDirReason}`, [], "broken-installation"),
-        advice:
-            "Start k0s manually (`systemctl start k0scontroller`) only if it still has its etcd database (member/snap/db in that " +
-            "directory); it then resumes as the same etcd member. If " +
-            "that fails, check `journalctl -u k0scontroller`. If its etcd data is permanently lost, delete " +
-            "what remains of it and the host's k0s.yaml, then run again.",
+        advice: adviceText([
+            "Start k0s manually (`systemctl start k0scontroller`) only if it still has its etcd database " +
+                "(member/snap/db in that directory); it then resumes as the same etcd member.",
+            "If that fails, check `journalctl -u k0scontroller`.",
+            "If its etcd data is permanently lost, delete what remains of it and the host's k0s.yaml, then run again.",
+        ]),
     };
 }
 

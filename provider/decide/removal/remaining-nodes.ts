@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import { unmanagedWorkers } from "../health/other-nodes";
 import type { Refusal } from "../plans/refusal";
@@ -12,9 +13,12 @@ const TERMINATION_SECONDS = 180;
 export function allowForTerminations(refusal: Refusal, names: readonly string[], cluster: ClusterFacts): Refusal {
     const unmanaged = unmanagedWorkers(cluster).filter(({ name }) => names.includes(name));
     if (unmanaged.length === 0) return refusal;
-    const advice =
-        `${refusal.advice} The Node of a terminated machine remains until it is deleted: if the workers that no stack manages are gone, ` +
-        `run \`k0s kubectl delete node ${unmanaged.map(({ name }) => name).join(" ")}\` on a controller.`;
+    const advice = adviceText([
+        refusal.advice,
+        "The Node of a terminated machine remains until it is deleted: if the workers that no stack " +
+            `manages are gone, run \`k0s kubectl delete node ${unmanaged.map(({ name }) => name).join(" ")}\` on ` +
+            "a controller.",
+    ]);
     const shouldWait = cluster.workerGroup?.joinToken !== undefined && unmanaged.length === names.length;
     return { ...refusal, advice, ...(shouldWait && { shouldRecheck: true, recheckSeconds: TERMINATION_SECONDS }) };
 }

@@ -1,5 +1,5 @@
 /** The refusals of an update whose node only an administrator can repair. */
-import { nothingChangedNote } from "../../basics/errors";
+import { adviceText, nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
@@ -61,10 +61,13 @@ export function refuseOtherHostKey(facts: Facts): Refusal {
             firstLine(facts.unreachableReason ?? ""),
         ]),
         stage: "repairing",
-        advice:
-            "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
-            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
-            `\`triggers\`. Otherwise find out which machine responds at this address. ${nothingChangedNote(hasPartialChanges(facts)).effect}`,
+        advice: adviceText([
+            "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that " +
+                "key (on the host: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again.",
+            "If the old node is still running and should be removed, change `triggers`.",
+            "Otherwise find out which machine responds at this address.",
+            nothingChangedNote(hasPartialChanges(facts)).effect,
+        ]),
         adviceStatesEffect: true,
         ...(isKeyConfigured
             ? { failsWithoutWaiting: true }

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { otherDrift } from "../../model/drift";
 import { nodeKindOf } from "../../model/inputs";
 import { type NodeLiveness, LIVENESS_RECHECK_SECONDS, assessLiveness } from "../dead-nodes/liveness";
@@ -94,9 +95,10 @@ function refuseWhileAlive({ livenessState, why }: NodeLiveness): Repair {
         ...unrepairableDrift([MACHINE_ID_DRIFT, `${livenessText}: ${why}`], "living-node"),
         shouldRecheck: true,
         recheckSeconds: LIVENESS_RECHECK_SECONDS,
-        advice:
+        advice: adviceText([
             "To replace the node with the machine now at this address, change `triggers`: the old node is " +
-            "drained and removed, and the new machine joins. Otherwise, point the address back to the " +
-            "previous machine.",
+                "drained and removed, and the new machine joins.",
+            "Otherwise, point the address back to the previous machine.",
+        ]),
     };
 }

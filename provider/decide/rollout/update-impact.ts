@@ -3,6 +3,7 @@
  * an administrator has edited k0s.yaml since the last refresh. Restoring the file needs a restart that nobody has seen
  * in a preview, so the update applies the label and stores the edit as drift.
  */
+import { formatMessage } from "../../basics/message";
 import { type Drift, otherDrift } from "../../model/drift";
 import { describeDrift } from "../../model/drift-sentences";
 import { type HostFacts, RECONFIGURE } from "../../model/host";
@@ -73,5 +74,9 @@ export function describeUnannounced(drift: readonly Drift[]): string {
 }
 
 export function postponedWarning(drift: readonly Drift[]): string {
-    return `${describeUnannounced(drift)}, so it is left to the next \`pulumi up\`. To keep a manual edit, put its value into the program first.`;
+    return formatMessage({
+        what: "a repair is left to the next `pulumi up`",
+        evidence: describeUnannounced(drift),
+        advice: "To keep a manual edit, put its value into the program first.",
+    });
 }

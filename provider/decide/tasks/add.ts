@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import { duplicateMachineIdRefusal } from "../host/collisions";
@@ -58,8 +59,9 @@ export function continuesJoin({ steps: { kind } }: Pick<AddPlan, "steps">): bool
 export function refuseUnreachableHost({ unreachableReason = "unknown reason" }: Situation): Refusal {
     return {
         ...refuse(`the host is unreachable: ${unreachableReason}`, []),
-        advice:
-            "Check that the machine is up and sshd is running, then run again. If the machine is gone for good, remove " +
-            "the resource, or set `host` to another machine.",
+        advice: adviceText([
+            "Check that the machine is up and sshd is running, then run again.",
+            "If the machine is gone for good, remove the resource, or set `host` to another machine.",
+        ]),
     };
 }

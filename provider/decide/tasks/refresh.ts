@@ -3,6 +3,7 @@
  * (`Facts`). The `drift` output has one message for each way in which the node differs from a healthy node. Any message
  * there makes the next `pulumi up` update the node.
  */
+import { formatMessage } from "../../basics/message";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
@@ -167,7 +168,7 @@ export function refreshWarnings(facts: Facts, { action, values }: DriftDecision)
     const { host, cluster, state, nodeName } = facts;
     const isManagedHost = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renameRefusal = isManagedHost ? refuseRestartIfRenamed(host, nodeName) : undefined;
-    const renameWarnings = renameRefusal ? [`${renameRefusal.what}. ${renameRefusal.advice ?? ""}`] : [];
+    const renameWarnings = renameRefusal ? [formatMessage(renameRefusal)] : [];
     const lackingWarning =
         isManagedHost && values ? lackingValuesWarning({ ...facts, host }, values.lacking) : undefined;
     return [

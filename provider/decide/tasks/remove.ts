@@ -3,6 +3,7 @@
  * each `decide` function returns a plan, a reason to skip the removal ("leave-alone"), or a reason to fail (`Refusal`).
  * `decideWithGuards` first runs the safety checks that all operations share.
  */
+import { adviceText } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { DepartingNode } from "../../model/program/intent";
 import { planClusterDestroy } from "../removal/last-controller";
@@ -74,7 +75,7 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
     const refusal: Refusal = {
         ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
         stage: "removing the last controller",
-        advice: `Remove them first. ${DELETE_ORDER_ADVICE}`,
+        advice: adviceText(["Remove them first.", DELETE_ORDER_ADVICE]),
         mayResolveInRun: true,
     };
     return allowForTerminations(refusal, plan.otherNodes, facts.cluster);

@@ -1,21 +1,30 @@
 /** Advice in the errors about a cluster whose controllers are down. */
 
+import { adviceText } from "../../basics/errors";
+
 /** Accompanies any advice to start a controller whose etcd database is not known to exist (safety.md 13). */
 export const START_REQUIRES_DATA_WARNING =
     "Start a controller only if it still has its etcd database (by default /var/lib/k0s/etcd/member/snap/db); " +
     "without it, k0s may create a second cluster.";
 
-const ALTERNATIVES_ADVICE =
-    "If its cluster has a running controller, list that one in `cluster.controllers`. To destroy the cluster instead, set " +
-    '`onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a standalone resource) ' +
-    'and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
-    "then remove the resource.";
+const ALTERNATIVES_ADVICE = adviceText([
+    "If its cluster has a running controller, list that one in `cluster.controllers`.",
+    'To destroy the cluster instead, set `onDestroy: "reset"` on the control plane (`onLastController: ' +
+        '"reset"` on a standalone resource) and `onUnreachable: "remove-from-cluster"`.',
+    "Then run `pulumi up`, which stores them, and remove the resource.",
+]);
 
-export const START_SOLE_CONTROLLER_ADVICE =
-    "Check why k0s is not running (`journalctl -u k0scontroller`), and start it (`systemctl start k0scontroller`). " +
-    `${START_REQUIRES_DATA_WARNING} ${ALTERNATIVES_ADVICE}`;
+export const START_SOLE_CONTROLLER_ADVICE = adviceText([
+    "Check why k0s is not running (`journalctl -u k0scontroller`), and start it (`systemctl start " +
+        "k0scontroller`).",
+    START_REQUIRES_DATA_WARNING,
+    ALTERNATIVES_ADVICE,
+]);
 
-export const MISSING_ETCD_DATA_ADVICE = `Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup. ${ALTERNATIVES_ADVICE}`;
+export const MISSING_ETCD_DATA_ADVICE = adviceText([
+    "Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup.",
+    ALTERNATIVES_ADVICE,
+]);
 
 export const RESTORE_ADVICE =
     "If a majority of the controllers is gone for good, restore the cluster from a backup with `pulumi-mke restore`.";

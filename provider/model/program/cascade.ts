@@ -5,6 +5,7 @@
  * deletes are called a "cascade". For example, a new image for the VMs of c1, c2 and c3 could make Pulumi delete all
  * three controllers before it creates any new VM. The provider refuses a delete that would leave too few nodes.
  */
+import { adviceText } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import type { NodeKind } from "../inputs";
 
@@ -34,9 +35,11 @@ export interface Cascade extends CascadeLimit {
     readonly departingNodes: readonly { readonly token: string; readonly memberId?: string | undefined }[];
 }
 
-export const ONE_MACHINE_PER_RUN_ADVICE =
-    "Replace one machine per `pulumi up`, and keep the previous settings of the others; a node that is missing must join first. " +
-    'In Node.js, the `machine` callback with `strategy: "in-place"` replaces all of them in one run.';
+export const ONE_MACHINE_PER_RUN_ADVICE = adviceText([
+    "Replace one machine per `pulumi up`, and keep the previous settings of the others; a node that is " +
+        "missing must join first.",
+    'In Node.js, the `machine` callback with `strategy: "in-place"` replaces all of them in one run.',
+]);
 
 export function describeShortfall(kind: NodeKind, remainingCount: number, minimum: number): string {
     const input = kind === "worker" ? "maxUnavailable" : "cluster.minControllers";

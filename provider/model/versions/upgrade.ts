@@ -1,4 +1,5 @@
 /** Which k0s upgrades are supported, and the annotations that record an upgrade in progress. */
+import { adviceText } from "../../basics/errors";
 import { isStringArray, parseJsonObject } from "../raw-object";
 import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "../inputs";
@@ -112,5 +113,8 @@ export function legacyDropInMessage(path: string): string {
 }
 
 /** For a refused upgrade to k0s 1.36, which writes `files` just before the restart. */
-export const CONVERT_DROP_IN_ADVICE =
-    "Put the converted drop-in into `files` in the same run as the new `k0s.version`: an older k0s ignores or rejects version 3. If `files` does not list it yet, first move the host's file out of its directory.";
+export const CONVERT_DROP_IN_ADVICE = adviceText([
+    "Put the converted drop-in into `files` in the same run as the new `k0s.version`: an older k0s " +
+        "ignores or rejects version 3.",
+    "If `files` does not list it yet, first move the host's file out of its directory.",
+]);

@@ -6,6 +6,7 @@
  * `target` is the joining host, and `peerAddress` is its address within the cluster. The "helper" is the existing
  * controller through which the provider accesses the cluster.
  */
+import { formatProblems } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
 import { findJoiningMembers } from "../../decide/join/joining-members";
 import { readUnfinishedRecords } from "../../lock/read-locks";
@@ -13,7 +14,7 @@ import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress, peerAddr
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import { adviceText, ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { balancerHookOf, hasHook } from "../hooks";
 import { type HostOperation, runsWorkloads } from "../operation";
@@ -93,7 +94,7 @@ async function requireOpenPaths(
     if (failures.length > 0) {
         const { details } = hostRefusal(operation, {
             stage: "checking reachability",
-            what: failures.join("; "),
+            what: formatProblems(failures),
             advice,
         });
         throw new RefusedError({ ...details, isTransient: await isMemberRestarting(operation, closedDirectPaths) });
@@ -137,10 +138,12 @@ function adviceForClosedPaths({ inputs, clusterFacts }: HostOperation, closedPat
         .map(({ to }) => to);
     const hook = balancerHookOf({ inputs });
     if (hosts.length === 0 || !hasHook({ inputs }, hook)) return OPEN_PORTS_ADVICE;
-    return (
-        `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.${hook}\` is still in effect: ` +
-        `run the commands of \`hooks.afterStart\` on that host, then run \`pulumi up\` again. Otherwise: ${OPEN_PORTS_ADVICE}`
-    );
+    return adviceText([
+        `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.${hook}\` ` +
+            "is still in effect: run the commands of `hooks.afterStart` on that host, then run `pulumi up` " +
+            "again.",
+        `Otherwise: ${OPEN_PORTS_ADVICE}`,
+    ]);
 }
 
 /** k0s's `spec.api.externalAddress` is assumed to be a load balancer, unless it is the address of a controller. */

@@ -1,4 +1,5 @@
 /** Handles a new machine that accepts SSH connections while cloud-init or a hook is still configuring it. */
+import { formatMessage } from "../../basics/message";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { HostChangedError, RefusedError } from "../../basics/errors";
 import { withExistingNodeName } from "../../decide/host/names";
@@ -81,7 +82,7 @@ export async function pinCheckedNodeName(operation: InstallContext): Promise<Nod
     const pinnedInputs = withExistingNodeName(inputs, currentFacts, nodeName);
     if (pinnedInputs !== inputs && currentFacts.hostName !== hostFacts.hostName) {
         const what = `the host was renamed to ${currentFacts.hostName} during the join, but its Node is called ${nodeName}`;
-        log.warn(`${what}; set \`nodeName\` if a cloud provider needs the other name`);
+        log.warn(formatMessage({ what, advice: "Set `nodeName` if a cloud provider needs the other name." }));
     }
     return pinnedInputs;
 }

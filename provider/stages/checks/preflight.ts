@@ -1,3 +1,4 @@
+import { formatMessage, formatProblems } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { type ClockReading, preflightFor, preflightProblems } from "../../decide/host/preflight";
@@ -35,7 +36,10 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         cluster.kube === undefined ? { host: hostFacts } : await measureHostClock(operation, cluster.kube, deadline);
     if (host.hasCloudInitFailed === true)
         operation.log.warn(
-            "cloud-init has reported errors, so the host may be only partly configured: run `cloud-init status --long` on it",
+            formatMessage({
+                what: "cloud-init has reported errors, so the host may be only partly configured",
+                advice: "Run `cloud-init status --long` on it.",
+            }),
         );
     const problems = preflightProblems(
         host,
@@ -47,7 +51,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         throw hostRefusal(operation, {
             stage: "pre-flight",
             host: host.address,
-            what: problems.join("; "),
+            what: formatProblems(problems),
             advice:
                 "Correct the host, or its image or user data: `hooks.beforeAdd` is too late, because it runs after this check. " +
                 "The thresholds are set in `preflight`.",

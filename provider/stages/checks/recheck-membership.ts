@@ -9,7 +9,7 @@ import {
     RECOVER_OTHERS_ADVICE,
     type QuorumDecision,
 } from "../../decide/etcd/quorum";
-import { RefusedError } from "../../basics/errors";
+import { adviceText, RefusedError } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
@@ -101,7 +101,11 @@ function requireQuorum(
             host: operation.inputs.host,
             what: decision.why,
             output: facts.members.map(describeMemberHealth).join("\n"),
-            advice: `This changed while the operation was under way; etcd was not touched. ${decision.advice} Then run again.`,
+            advice: adviceText([
+                "This changed while the operation was under way; etcd was not touched.",
+                decision.advice,
+                "Then run again.",
+            ]),
             topic: "quorum",
             isTransient: recovered !== undefined && decide(recovered)?.ok === true,
         });

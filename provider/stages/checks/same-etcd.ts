@@ -1,4 +1,4 @@
-import { RefusedError } from "../../basics/errors";
+import { adviceText, RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
 import { reprobe } from "../reprobe";
@@ -19,9 +19,11 @@ export async function verifySameEtcdCluster(operation: HostOperation): Promise<v
         stage: "stopping k0s",
         host: operation.inputs.host,
         what: `its etcd now belongs to a different cluster: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperControllerFacts.etcdClusterId)}`,
-        advice:
-            "The controller has left the cluster, but its host was not reset. If its data is not needed, stop k0s there " +
-            "(`systemctl stop k0scontroller`) and run again, which resets the host and erases that data.",
+        advice: adviceText([
+            "The controller has left the cluster, but its host was not reset.",
+            "If its data is not needed, stop k0s there (`systemctl stop k0scontroller`) and run again, which " +
+                "resets the host and erases that data.",
+        ]),
         topic: "second-cluster",
     });
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { formatProblems } from "../../basics/message";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
@@ -45,7 +46,7 @@ export const checkWorkerProfile = onlyIf(
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { log, clusterFacts } = operation;
         const problems = await findProfileProblems(operation, deadline);
-        if (problems.length > 0) throw hostRefusal(operation, { stage: STAGE, what: problems.join("; ") });
+        if (problems.length > 0) throw hostRefusal(operation, { stage: STAGE, what: formatProblems(problems) });
         const version = joinVersionOf(operation);
         const controllerVersion = clusterFacts.helperController.k0sVersion;
         if (!exceedsSupportedSkew(version, controllerVersion)) return;

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import type { Deadline } from "../../basics/deadline";
 import { messageOf } from "../../basics/errors";
 import type { HostedArchive, StoredFile } from "../../model/recovery/backups";
@@ -35,7 +36,7 @@ export async function handOverFirstBackup(
     } catch (error) {
         backups.firstArchive = currentBackup;
         const what = `the run's first backup, ${describeArchive(firstArchive)}, was not copied to ${cluster.helperController.address}`;
-        log.warn(`${what}: ${messageOf(error)}`);
+        log.warn(formatMessage({ what, evidence: messageOf(error) }));
     }
 }
 
@@ -61,7 +62,12 @@ async function copyArchiveToHelper(
     // The archive can be restored without its bundles, which are far larger and may not fit.
     for (const bundle of bundles)
         await copy(bundle).catch((error: unknown) =>
-            log.warn(`the first backup's image bundle ${bundle.path} was not copied: ${messageOf(error)}`),
+            log.warn(
+                formatMessage({
+                    what: `the first backup's image bundle ${bundle.path} was not copied`,
+                    evidence: messageOf(error),
+                }),
+            ),
         );
     log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helperController })}`);
 }

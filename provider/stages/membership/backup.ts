@@ -6,6 +6,7 @@
  * machine that runs Pulumi. In that case the archive's `host` is undefined.
  */
 import { existsSync } from "node:fs";
+import { formatMessage } from "../../basics/message";
 import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
@@ -84,7 +85,7 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
         await takePostOperationBackup(operation, change);
     } catch (error) {
         if (error instanceof EngineGoneError) throw error;
-        operation.log.warn(`the post-operation backup failed: ${messageOf(error)}`);
+        operation.log.warn(formatMessage({ what: "the post-operation backup failed", evidence: messageOf(error) }));
     }
 }, takePostOperationBackup.titles);
 

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
@@ -25,9 +26,12 @@ export const deleteNode = loggedStage(
             stage: STAGE,
             host: operation.inputs.host,
             deadline,
-            advice:
-                "Check the controller that owns the finalizer, or raise `timeouts.leave`. If that controller no longer exists, run " +
-                `\`kubectl patch node ${name} --type=merge -p '{"metadata":{"finalizers":null}}'\`. Then repeat the Pulumi command to finish the removal.`,
+            advice: adviceText([
+                "Check the controller that owns the finalizer, or raise `timeouts.leave`.",
+                `If that controller no longer exists, run \`kubectl patch node ${name} --type=merge -p ` +
+                    '\'{"metadata":{"finalizers":null}}\'`.',
+                "Then repeat the Pulumi command to finish the removal.",
+            ]),
             timeoutsToRaise: ["timeouts.leave"],
             poll: async () => {
                 const current = await kube.node(name);

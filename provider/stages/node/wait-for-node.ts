@@ -3,7 +3,7 @@ import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network"
 import { findRegressions } from "../../decide/health/health";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/health/readiness";
 import { describeHostRename, hostRenameAdvice, findChangedNodeName } from "../../decide/identity/renamed-host";
-import { RefusedError } from "../../basics/errors";
+import { adviceText, RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { collectPodEvidence } from "../health/node-pods";
@@ -136,7 +136,7 @@ function troubleshootingAdvice({ kind, target, nodeName }: HostOperation, node: 
     const describeHint = node === undefined ? "" : ` and \`kubectl describe node ${nodeName}\``;
     const advice = `Check the journal of k0s${kind} on ${target.address}${describeHint}; then run \`pulumi up\` again.`;
     if (node === undefined || !awaitsNetwork(node)) return advice;
-    return `${advice} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
+    return adviceText([advice, 'If this program installs the CNI after the nodes, set `waitFor: "registered"`.']);
 }
 
 /** Waits until this machine has registered the Node; then `checkRegisteredNode` decides. */

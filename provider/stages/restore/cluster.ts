@@ -4,6 +4,7 @@
  *
  * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
  */
+import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
@@ -37,7 +38,10 @@ export const deleteStaleObjects = loggedStage(
         );
         if (unreachedWorkers.length === 0) return;
         return withWarning(
-            `kept the Nodes of workers that were not reached: ${unreachedWorkers.join(", ")}. Delete those that no longer exist`,
+            formatMessage({
+                what: `kept the Nodes of workers that were not reached: ${unreachedWorkers.join(", ")}`,
+                advice: "Delete those that no longer exist.",
+            }),
         );
     },
 );

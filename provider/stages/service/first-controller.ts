@@ -8,6 +8,7 @@
  *
  * Both steps set `runsAfterEngineExit`, so that they complete the bootstrap even if Pulumi has exited.
  */
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { parseServiceArgs, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
@@ -167,7 +168,13 @@ export const consumeBootstrapTicket = stage(
             deadline,
         );
         bootstrapNode.log.line(
-            `created the cluster. Set \`cluster: { id: "${clusterId}" }\` so that this program never creates another, even if its state is lost`,
+            formatMessage({
+                what: "created the cluster",
+                advice: adviceToPaste(
+                    "So that this program never creates another, even if its state is lost, set:",
+                    `cluster: { id: "${clusterId}" }`,
+                ),
+            }),
             "quiet",
         );
     },

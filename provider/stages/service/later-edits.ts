@@ -28,7 +28,8 @@ export async function protectLaterEdits(host: HostContext, point: RestorePoint):
             throw new RefusedError({
                 stage: "restoring the old settings",
                 host: host.inputs.host,
-                what: `${path} was edited after the change, so no file was restored. If writes still fail, undo the change on the host, restart k0s there, and run \`pulumi up\``,
+                what: `${path} was edited after the change, so no file was restored`,
+                advice: "If writes still fail, undo the change on the host, restart k0s there, and run `pulumi up`.",
                 topic: "k0s-settings",
             });
     }

@@ -15,7 +15,7 @@ import { apiAccessOf, apiServerOf, type HostPort } from "../../adapters/k0s/api-
 import { withServer } from "../../adapters/kube/kubeconfig";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { adviceText, RefusedError } from "../../basics/errors";
 import { sampleCertificates } from "../../cluster/external-address";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import type { StaleApiServer } from "../../decide/repair/repair-plan";
@@ -109,9 +109,11 @@ function refusalError({ target, inputs }: HostOperation, oldServer: HostPort, re
         stage: STAGE,
         host: target.address,
         what: `the kubelet's API server ${formatHostPort(oldServer)} is unavailable, and was not replaced because ${reason}`,
-        advice:
-            `Restore that address, or set \`server:\` in ${inputs.dataDir}/kubelet.conf to a healthy controller and run ` +
-            "`systemctl restart k0sworker` on the worker. Then run `pulumi up` again.",
+        advice: adviceText([
+            "Restore that address, then run `pulumi up` again.",
+            `Or first set \`server:\` in ${inputs.dataDir}/kubelet.conf to a healthy controller, and run ` +
+                "`systemctl restart k0sworker` on the worker.",
+        ]),
         topic: "stranded-workers",
     });
 }

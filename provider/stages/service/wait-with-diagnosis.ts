@@ -1,5 +1,5 @@
 import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
-import { CommandError, TimeoutError } from "../../basics/errors";
+import { adviceText, CommandError, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
@@ -49,7 +49,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         cause = await findCause(operation, readPods, cause);
     });
     const currentAdvice = (): string | undefined =>
-        cause?.advice === undefined ? advice?.() : `${cause.advice} ${retryAdvice}`;
+        cause?.advice === undefined ? advice?.() : adviceText([cause.advice, retryAdvice]);
     const poll = async (): Promise<PollResult<T>> => {
         await updateCause();
         await checkWrites(operation, { output: cause ? formatEvidence(cause, inputs) : "" });

@@ -1,4 +1,5 @@
 /** Checks, before an upgrade restarts k0s, that the new version can run on the host and with the node's settings. */
+import { formatProblems } from "../../basics/message";
 import type { Host, HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
@@ -70,7 +71,7 @@ export const checkCompatibility = stage(
         throw new RefusedError({
             stage: COMPATIBILITY_STAGE,
             host: target.address,
-            what: problems.join("; "),
+            what: formatProblems(problems),
             advice: [
                 namesDropIn ? CONVERT_DROP_IN_ADVICE : undefined,
                 "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",

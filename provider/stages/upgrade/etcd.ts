@@ -1,3 +1,4 @@
+import { formatProblems } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
@@ -45,7 +46,7 @@ export const checkEtcdUpgrade = stage(
             throw new RefusedError({
                 stage: STAGE,
                 host: target.address,
-                what: problems.join("; "),
+                what: formatProblems(problems),
                 advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. An edited k0s.yaml needs no restart.",
                 topic: "upgrade-refused",
             });

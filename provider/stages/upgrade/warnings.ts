@@ -1,4 +1,5 @@
 /** Warnings about upgrade risks that are not certain enough to refuse the upgrade. */
+import { formatMessage } from "../../basics/message";
 import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { imageSettingsOf } from "../../adapters/k0s/images";
@@ -25,7 +26,10 @@ export async function warnAboutCluster(operation: HostOperation, change: Version
         .map(({ name }) => name);
     if (outdatedNodes.length === 0) return;
     const skew = `${shortList(outdatedNodes)} will be more than one minor version behind the controllers`;
-    warnIfDefined(operation, `${skew}, which k0s does not support; upgrade or replace them`);
+    warnIfDefined(
+        operation,
+        formatMessage({ what: `${skew}, which k0s does not support`, advice: "Upgrade or replace them." }),
+    );
 }
 
 /** Before 1.34, a controller's kubelet uses the load balancer instead of its own API server (k0sproject/k0s#6202). */
@@ -35,10 +39,14 @@ function kubeletSkewWarning(
 ): string | undefined {
     const usesLoadBalancer = clusterFacts.members.length > 1 && apiAccessOf(cluster.config) !== "controllers";
     if (inputs.role !== "controller+worker" || !usesLoadBalancer || !crossesMinor(from, to, 33)) return undefined;
-    return (
-        `until all controllers run k0s ${to}, the kubelet of an upgraded controller may reach an older API server through the ` +
-        "load balancer, which Kubernetes does not support; do not leave this upgrade unfinished"
-    );
+    return formatMessage({
+        what:
+            "do not leave this upgrade unfinished: a kubelet may reach an older API server, which Kubernetes " +
+            "does not support",
+        evidence:
+            `until all controllers run k0s ${to}, the load balancer may send the kubelet of an upgraded ` +
+            "controller to an older one",
+    });
 }
 
 /** The version whose images the nodes must hold for an upgrade to `to`. Undefined if they need none in advance. */
@@ -77,8 +85,12 @@ export async function warnOfCustomContainerdConfig(machine: HostContext, { from,
     if (content === undefined || isManagedByK0s(content.toString("utf8"))) return;
     warnIfDefined(
         machine,
-        `k0s does not manage ${CONTAINERD_CONFIG}, so the upgrade does not update it. Check that it suits the containerd of ` +
-            `k0s ${to}, and that the node can still get the pause image that containerd then uses.`,
+        formatMessage({
+            what: `k0s does not manage ${CONTAINERD_CONFIG}, so the upgrade does not update it`,
+            advice:
+                `Check that it suits the containerd of k0s ${to}, and that the node can still get the pause image ` +
+                "that containerd then uses.",
+        }),
     );
 }
 

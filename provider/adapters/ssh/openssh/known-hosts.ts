@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import type { Deadline } from "../../../basics/deadline";
-import { ConnectionError, HostKeyError } from "../../../basics/errors";
+import { adviceText, ConnectionError, HostKeyError } from "../../../basics/errors";
 import { fingerprintOf, type HostKey, KEY_TYPES } from "../host-key";
 import { expandHome, type HostConfig } from "./config";
 import { USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE } from "../unused-certificate";
@@ -67,9 +67,10 @@ export class KnownHost {
             stage: "connecting",
             host: this.config.alias,
             what: `the host key does not match the entry for ${this.name} in ${files}: the host presented ${presented}`,
-            advice:
-                "If the machine has a new key, replace that entry (see `ssh-keygen -R`) or set `connection.hostKey`. " +
+            advice: adviceText([
+                "If the machine has a new key, replace that entry (see `ssh-keygen -R`) or set `connection.hostKey`.",
                 "Otherwise, stop: this may be a man-in-the-middle attack.",
+            ]),
         });
     }
 

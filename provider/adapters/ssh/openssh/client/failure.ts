@@ -1,5 +1,5 @@
 /** Explains why `ssh` exited before it had logged in, with the same classes of error as the built-in client. */
-import { HostKeyError, InputError, type MkeError } from "../../../../basics/errors";
+import { adviceText, HostKeyError, InputError, type MkeError } from "../../../../basics/errors";
 import { algorithmsFor, type HostKey } from "../../host-key";
 import type { LoginRequest } from "../../login";
 import { summarizeStderr } from "../tool";
@@ -29,9 +29,11 @@ const UNUSABLE_HOST_KEY = /^Bad server host key/;
 
 /** A fault on the local machine, which must not make the host count as unreachable. */
 export function localFault(host: string, what: string): InputError {
-    const advice =
-        "`connection.openSsh.client` requires OpenSSH 8.5 or later and a writable temporary directory, on Linux or macOS. " +
-        `Check that \`ssh ${host}\` works without a prompt on the machine that runs Pulumi.`;
+    const advice = adviceText([
+        "`connection.openSsh.client` requires OpenSSH 8.5 or later and a writable temporary directory, on " +
+            "Linux or macOS.",
+        `Check that \`ssh ${host}\` works without a prompt on the machine that runs Pulumi.`,
+    ]);
     return new InputError({ stage: "connecting", host, what, advice });
 }
 
@@ -46,10 +48,11 @@ export function explainFailure(failure: FailedLogin, policy: HostKeyPolicy, requ
 
     if (wasKilled) return localFault(policy.config.alias, "`ssh` was killed");
     if (LOGIN_REJECTED.test(verdict)) {
-        const advice =
-            "Check connection.user and the keys, and that a certificate is still valid and names that user. " +
-            (verdict.includes("Too many") ? "If the agent has many keys, set `IdentitiesOnly yes`. " : "") +
-            `\`ssh -v -o BatchMode=yes ${policy.config.alias}\` shows what is offered.`;
+        const advice = adviceText([
+            "Check `connection.user` and the keys, and that a certificate is still valid and names that user.",
+            verdict.includes("Too many") ? "If the agent has many keys, set `IdentitiesOnly yes`." : undefined,
+            `\`ssh -v -o BatchMode=yes ${policy.config.alias}\` shows what is offered.`,
+        ]);
         return diagnoser.rejectedLoginError({ advice, output: notes(CREDENTIAL_NOTE) });
     }
     if (!hasSent || LOCAL_FAULT.test(verdict) || /in revoked keys file/.test(stderr))
