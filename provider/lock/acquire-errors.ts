@@ -102,16 +102,17 @@ export function lockHeldError(
     timeoutSeconds: number,
     clock: LockClock,
 ): LockError {
-    const holderDescription = describeHolder(blocker, clock.wall());
-    const staleEvidence = `not renewed in the ${Math.round(unchangedForMs / 1000)} s that it was watched`;
+    const staleEvidence = `it is stale: not renewed in the ${Math.round(unchangedForMs / 1000)} s that it was watched`;
     const deleteCommand = `\`kubectl -n ${blocker.namespace} delete lease ${blocker.name}\``;
     return new LockError({
         stage: STAGE,
-        what: isStale
-            ? `${holderDescription}; it is stale: ${staleEvidence}`
-            : `${holderDescription} (${describeWait(timeoutSeconds)})`,
+        what: `${blocker.name} is held by ${blocker.holder} (${isStale ? "stale" : describeWait(timeoutSeconds)})`,
+        output: [`held ${describeTenure(blocker, clock.wall())}`, ...(isStale ? [staleEvidence] : [])].join("\n"),
         advice: isStale
-            ? `If that operation is definitely no longer running, set \`lock.adoptStale: true\` and run again, or ${deleteCommand}.`
+            ? [
+                  "If that operation is definitely no longer running, set `lock.adoptStale: true` and run again.",
+                  `Or, in the same case, run ${deleteCommand}.`,
+              ]
             : [
                   "Wait for that operation, or raise `timeouts.lock`.",
                   `Only if it is definitely no longer running: ${deleteCommand}.`,
@@ -126,9 +127,13 @@ function describeWait(timeoutSeconds: number): string {
 }
 
 function describeHolder(lease: LeaseObject, now: number): string {
+    return `${lease.name} is held by ${lease.holder} ${describeTenure(lease, now)}`;
+}
+
+function describeTenure(lease: LeaseObject, now: number): string {
     const holderLocation = lease.annotations[HELD_FROM_ANNOTATION];
     return (
-        `${lease.name} is held by ${lease.holder}${holderLocation === undefined ? "" : ` (${holderLocation})`} ` +
+        (holderLocation === undefined ? "" : `from ${holderLocation}, `) +
         `for ${ageInSeconds(lease.acquireTime, now)} s, last renewed ${ageInSeconds(lease.renewTime, now)} s ago; ` +
         `it expires ${lease.durationSeconds} s after its last renewal`
     );

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, it } from "mocha";
 import { reasonOf, RefusedError } from "../../provider/basics/errors";
 import { prefixedLog } from "../../provider/basics/log";
-import { adviceToPaste, fitSummary, formatMessage } from "../../provider/basics/message";
+import { adviceToPaste, fitSummary, formatMessage, formatProblems } from "../../provider/basics/message";
 
 const CLAUSE = "etcd would have two healthy members of four, which is no majority of its voters";
 
@@ -57,5 +57,15 @@ describe("the shape of a message", () => {
         const lines: string[] = [];
         prefixedLog("c1", (line) => void lines.push(line), "quiet").warn(what);
         assert.deepEqual(lines, [`c1: warning: ${CLAUSE}:\n  ${CLAUSE}`]);
+    });
+});
+
+describe("formatProblems", () => {
+    it("leaves a single problem as it is", () => {
+        assert.equal(formatProblems(["swap is on"]), "swap is on");
+    });
+
+    it("counts further problems in the summary, and gives each a line", () => {
+        assert.equal(formatProblems(["a\nFix a.", "b", "c"]), "a (and 2 more)\nFix a.\n  b\n  c");
     });
 });

@@ -128,7 +128,10 @@ describe("a kubeconfig of a cluster", () => {
             const { server, warnings } = await ask({});
             assert.equal(server, "https://10.71.0.8:6443");
             assert.equal(warnings.length, 1);
-            assert.match(warnings[0] ?? "", /^test: .*10\.71\.0\.8.*10\.71\.0\.12.*`failover`.*`clusterIdentifier`/);
+            assert.match(
+                warnings[0] ?? "",
+                /^test: .*10\.71\.0\.8.*\n.*10\.71\.0\.12.*`failover`.*\n.*`clusterIdentifier`/,
+            );
         });
 
         it("points at the first usable controller with failover", async () => {

@@ -103,7 +103,7 @@ describe("the backups of an operation", () => {
     });
 
     it("only warn when the second one fails", async () => {
-        const warning = /^warning: the post-operation backup failed: .*the disk is full/;
+        const warning = /^warning: the post-operation backup failed\n +.*the disk is full/;
         const join = joining({ helper: failing(1) });
         await add(join);
         assert.equal(join.operation.progress.memberId, memberId("c3"));

@@ -1,4 +1,5 @@
 /** Warnings about a controller's certificates. */
+import { formatMessage } from "../../basics/message";
 import { RENEW_CERTIFICATES_ADVICE } from "../../basics/certificate-dates";
 import { documentPath } from "../../basics/docs-path";
 import type { CertificateFacts, ControllerCertificates } from "../../model/machine/certificates";
@@ -31,7 +32,12 @@ export function certificateWarnings({ certificates, binary }: HostWithCertificat
     return [
         ...(server.expiresAt - now > WARNING_PERIOD_MS.certificate
             ? []
-            : [`The controller's certificates ${verb} on ${formatExpiryDate(server)}. ${advice}`]),
+            : [
+                  formatMessage({
+                      what: `The controller's certificates ${verb} on ${formatExpiryDate(server)}`,
+                      advice,
+                  }),
+              ]),
         ...caWarnings("Kubernetes", ca, now),
         ...caWarnings("etcd", etcdCa, now),
     ];
@@ -41,7 +47,10 @@ function caWarnings(name: string, ca: CertificateFacts | undefined, now: number)
     if (ca === undefined || ca.expiresAt - now > WARNING_PERIOD_MS.ca) return [];
     const verb = ca.expiresAt < now ? "expired" : "expires";
     return [
-        `The ${name} CA ${verb} on ${formatExpiryDate(ca)}, which stops the cluster. No restart renews it: ${GUIDE}#replacing-the-ca`,
+        formatMessage({
+            what: `The ${name} CA ${verb} on ${formatExpiryDate(ca)}, which stops the cluster`,
+            advice: `No restart renews it: ${GUIDE}#replacing-the-ca`,
+        }),
     ];
 }
 

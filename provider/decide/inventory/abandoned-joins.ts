@@ -73,8 +73,9 @@ export function refuseOverObstacle(join: UnstoredJoin): Refusal {
 /** The run cannot tell a part of the program that is still to come from one that was deleted. */
 export function describeUndecidedJoin(join: UnstoredJoin): string {
     return formatMessage({
-        what: `${describeUnstoredJoin(join)}, has not been declared so far`,
+        what: `the ${join.kind} ${join.nodeName} (${join.host}) has not been declared so far`,
         evidence: [
+            `Its join as ${JSON.stringify(parseOwner(join.owner).name)} was interrupted before Pulumi stored it.`,
             "Unless the program declares it after an `await`, it is removed and ERASED if this run deletes a node.",
             "Otherwise it may stay in the cluster without a resource, so do not terminate its machine.",
         ],

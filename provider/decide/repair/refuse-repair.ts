@@ -38,7 +38,10 @@ export function refuseRepair(
     return {
         ...refuse(summarizeDrift(drift), [], topic, shouldRecheck),
         stage: "repairing",
-        advice: `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect} ${advice}`.trimEnd(),
+        advice: adviceText([
+            `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect}`,
+            advice,
+        ]),
         adviceStatesEffect: true,
         failsWithoutWaiting: true,
         ...omitUndefined({ recheckSeconds }),

@@ -36,7 +36,7 @@ export async function leaveBalancer(operation: Operation, host: HostContext): Pr
             .open(fellow)
             .then((fellowHost) => withdraw(operation, withdrawals, fellowHost, fellow.memberId ?? ""))
             .catch((error: unknown) =>
-                log.line(`${fellow.host} leaves the load balancer in its own turn: ${reasonOf(error)}`),
+                log.line(`${fellow.host} leaves the load balancer later, with its own removal: ${reasonOf(error)}`),
             );
     await settleAll(withdraw(operation, withdrawals, host, memberId), ...fellows.map(withdrawFellow));
 }

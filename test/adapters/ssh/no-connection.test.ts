@@ -58,7 +58,7 @@ describe("the error for a host that is unreachable by SSH", () => {
             assert.equal(error.retryable, false);
             assert.match(
                 error.message,
-                new RegExp(`no matching ${what}: the host offers ${found}; pulumi-mke supports [a-z0-9]`),
+                new RegExp(`no matching ${what}\n +the host offers ${found}\n +pulumi-mke supports [a-z0-9]`),
             );
             assert.match(error.message, new RegExp(`sshd -T \\| grep -i ${setting}`));
             assert.ok(!/kex-strict|ext-info/.test(error.message));
@@ -79,7 +79,7 @@ describe("the error for a host that is unreachable by SSH", () => {
             said,
             `connecting on ${HOST}: timed out connecting to port ${port} (timeouts.connect): no response`,
         );
-        assert.match(advice, /the host is up, sshd is running.*`connection\.port`.*raise `timeouts\.connect`/);
+        assert.match(advice, /the host is up, sshd is running.*\n.*`connection\.port`.*\n.*raise `timeouts\.connect`/);
         silent.forEach((socket) => socket.destroy());
     });
 

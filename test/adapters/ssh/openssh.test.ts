@@ -218,7 +218,7 @@ describe("connection.openSsh with a real sshd", () => {
                 message: /has no key for/,
             });
             record(otherKey(), "@cert-authority ");
-            await assert.rejects(logIn([]), /host certificates.*\n.*`connection.openSsh: \{ client: true \}`/);
+            await assert.rejects(logIn([]), /host certificates.*\n.*\n {4}openSsh: \{ client: true \}\n/);
             assert.equal(await logIn(["StrictHostKeyChecking accept-new"]), usualKey());
         });
     });

@@ -40,7 +40,7 @@ describe("a host that accepts only user certificates", () => {
 
     async function followAdvice(...lines: string[]): Promise<void> {
         await assert.rejects(logIn(lines, false), (error: Error) => {
-            assert.match(error.message, /certificate in .* was not used\n.*`connection.openSsh: \{ client: true \}`/);
+            assert.match(error.message, /certificate in .* was not used\n.*\n {4}openSsh: \{ client: true \}\n/);
             return findHardenedHostError(error) !== undefined;
         });
         assert.equal(await logIn(lines, true), "root");

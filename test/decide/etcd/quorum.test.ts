@@ -69,7 +69,7 @@ describe("quorum", () => {
         for (const [permission, advice] of [
             [
                 mayRemove({ ...live, voters: 1, healthy: 1 }),
-                /`onLastController: "reset"`.* add another controller first/,
+                /`onLastController: "reset"`.*\n.* add another controller first/,
             ],
             [mayRemove({ ...live, healthy: 2 }), /recover the unhealthy controllers .* remove those/],
             [mayRemove({ ...live, healthy: 1, targetHealthy: false }), /recover an unhealthy controller .* backup/],

@@ -120,7 +120,7 @@ describe("ownership", () => {
         const inPool = adviceAgainst("organization/project/dev/acme:index:Pool::w1") ?? "";
         assert.match(inPool, /resource "w1" of this stack.*\{ name: "w1", parent \}.*\(acme:index:Pool\)/);
         for (const owner of ["organization/project/prod/w1", "organization/other/dev/w1"]) {
-            assert.match(adviceAgainst(owner) ?? "", /^To move the node to this stack.*`adopt: "takeOver"`/);
+            assert.match(adviceAgainst(owner) ?? "", /^To move the node to this stack.*\n.*`adopt: "takeOver"`/);
         }
     });
 
@@ -130,7 +130,7 @@ describe("ownership", () => {
                 owner: `organization/project/dev/${claiming}`,
                 adopt: "unmarked",
             }).advice ?? "";
-        assert.match(adviceFor("acme:index:Pool::w1"), /release 0\.1\.0 .* adopt: "takeOver" for one `up`/);
+        assert.match(adviceFor("acme:index:Pool::w1"), /release 0\.1\.0 .* `adopt: "takeOver"` for one `up`/);
         assert.doesNotMatch(adviceFor("acme:index:Pool::w2"), /takeOver/);
         assert.doesNotMatch(adviceFor("w2"), /takeOver/);
     });

@@ -23,7 +23,7 @@ describeScenes("the advice on an adopted node's own values", __filename, [
             forgetNodes(scene);
             files.write("/etc/motd", "own");
             await scene.up(withFiles("new"));
-            assert.match(scene.warnings, /write the program's content .* put the host's content/);
+            assert.match(scene.warnings, /write the program's content .*\n.* put the host's content/);
             assert.doesNotMatch(scene.warnings, /add them again/);
             const isApplied = way.startsWith("writing");
             if (isApplied) for (const path of ["/etc/motd", "/etc/issue"]) files.write(path, "new");

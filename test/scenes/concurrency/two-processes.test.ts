@@ -181,7 +181,7 @@ describe("two provider processes on one cluster", function () {
         await removing;
         await assert.rejects(
             processB.create("controller", inputsFor("c2", "yours")),
-            /pulumi-mke-node-w1 is held by organization\/project\/mine\/w1\/.*it is stale.*\n.*`lock\.adoptStale: true`/,
+            /pulumi-mke-node-w1 is held by organization\/project\/mine\/w1\/.*\n.*\n +it is stale.*\n.*`lock\.adoptStale: true`/,
         );
         sim.cluster.store.delete(RESOURCES.pods, "db", "default");
         await (await processes.spawn()).delete("worker", id, properties);

@@ -517,7 +517,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             await scene.up();
             assert.match(
                 scene.warnings,
-                /the worker w3 .* has not been declared so far.*declare 10\.93\.0\.20 as "w3"/,
+                /the worker w3 .* has not been declared so far[^]*declare 10\.93\.0\.20 as "w3"/,
             );
             await scene.up(WITH_W3);
             assert.deepEqual(scene.erased, []);

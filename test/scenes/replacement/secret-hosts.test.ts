@@ -84,7 +84,7 @@ describeScenes("replacing nodes whose addresses are secrets", __filename, [
             const hosts = ["c4", "c5"].map((name) => scene.sim.getHost(name).address);
             const edit = () => (plain ? plainNodes(scene, "c4 c5", "") : { plane: { hosts } });
             scene.stack.secretInputs.push("host", "peerAddress");
-            assert.match(await scene.tryUp(edit()), /are secrets.*`pulumi up --refresh`/);
+            assert.match(await scene.tryUp(edit()), /are secrets.*\n.*`pulumi up --refresh`/);
             await replace(scene, edit, "c4 c5", { refresh: true });
         },
     })),

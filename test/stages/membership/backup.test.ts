@@ -180,7 +180,7 @@ describe("the first backup of a run", () => {
         await backUpBefore(run.operation({ helper: { sha256: async () => undefined, putFile } }), "remove");
         assert.deepEqual(copies, ["/backups/first", "/bundles/small"]);
         assert.equal(run.backups.firstArchive?.path, "/backups/first");
-        assert.match(run.lines.join("\n"), /^warning: .*\/bundles\/large was not copied: no space left$/m);
+        assert.match(run.lines.join("\n"), /^warning: .*\/bundles\/large was not copied\n +no space left$/m);
     });
 
     it("does not block a removal if its controller is unreachable; the removal's backup takes its place", async () => {
