@@ -5,7 +5,7 @@
  */
 import { readLogLevel, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
-import { fitSummary } from "./message";
+import { fitSummary, formatMessage } from "./message";
 import { printable } from "./text";
 
 export interface ResourceRow {
@@ -27,6 +27,20 @@ let sink: DiagnosticSink | undefined;
 
 export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
     sink = target;
+    warnedResources.clear();
+}
+
+/** The names of the resources that have printed each warning of several lines. */
+const warnedResources = new Map<string, readonly string[]>();
+
+/** A warning about the cluster can arise for every node, and in every attempt. Its details are printed once. */
+function withoutRepetition(name: string, text: string): string | undefined {
+    const [what = "", ...details] = text.split("\n");
+    if (details.length === 0) return text;
+    const earlier = warnedResources.get(text) ?? [];
+    if (earlier.includes(name)) return undefined;
+    warnedResources.set(text, [...earlier, name]);
+    return earlier[0] === undefined ? text : formatMessage({ what, advice: `See the same warning of ${earlier[0]}.` });
 }
 
 /**
@@ -58,7 +72,9 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
             send({ urn, severity, message: withName(text, severity) }, () => fallbackLog.line(text, minLevel));
         },
         warn(text, stage) {
-            const message = withName(withStage(text, stage), "warning");
+            const news = withoutRepetition(name, text);
+            if (news === undefined) return;
+            const message = withName(withStage(news, stage), "warning");
             send({ urn, severity: "warning", message }, () => fallbackLog.warn(text, stage));
         },
         status(text) {

@@ -1,7 +1,7 @@
 /**
  * Errors and advice that previews and operations share. They are here so that a preview need not load the operations.
  */
-import { RefusedError } from "../basics/errors";
+import { type Advice, RefusedError } from "../basics/errors";
 import type { Topic } from "../basics/topics";
 import type { Role } from "./inputs";
 
@@ -41,9 +41,9 @@ export const MKE_RESTORE_WARNING =
 export function notReplacedError(
     host: string,
     what: string,
-    fix: string,
+    fix: Advice,
     topic: Topic = "replacement-refused",
 ): RefusedError {
-    const advice = `The node was not changed. ${fix}`;
+    const advice = ["The node was not changed.", fix];
     return new RefusedError({ stage: "planning the replacement", host, what, advice, topic });
 }

@@ -2,6 +2,7 @@
  * After a revert, the program equals the state, although a killed run may have changed a node. So with a live preview,
  * `diff` reads the cluster once per run, and refreshes the nodes on which an earlier run has left a trace.
  */
+import { formatMessage } from "../basics/message";
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
@@ -77,7 +78,12 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
         );
         return "busy";
     } catch (error) {
-        log.warn(`not checked for changes that an interrupted run left unfinished: ${reasonOf(error)}`);
+        log.warn(
+            formatMessage({
+                what: "not checked for changes that an interrupted run left unfinished",
+                evidence: reasonOf(error),
+            }),
+        );
         return undefined;
     }
 }
@@ -137,8 +143,8 @@ async function refreshNode(
             ? ["the node could not be checked", "Run again once its host and a controller can be used."]
             : ["its host is unreachable", unreachableHostAdvice(olds.host)];
         const what = `${describeDrift(INTERRUPTED_DRIFT)}, and ${problem}`;
-        const details = effects.map(({ drift }) => `; ${describeDrift(drift)}`).join("");
-        logOf(inputs).warn(`${what}${details}. ${advice}`);
+        const evidence = effects.map(({ drift }) => describeDrift(drift));
+        logOf(inputs).warn(formatMessage({ what, evidence, advice }));
         return undefined;
     }
     const outs = isUnreachable ? olds : props;

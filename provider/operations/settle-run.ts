@@ -2,6 +2,7 @@
  * An operation changes other nodes in expectation of their turn, which may never come: after a failure or Ctrl-C, or
  * under `--target`. Pulumi does not announce the end of a run, so these effects are settled whenever no call is open.
  */
+import { formatMessage } from "../basics/message";
 import { Deadline } from "../basics/deadline";
 import { reasonOf } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
@@ -57,6 +58,8 @@ async function settleAfter(
                 : settle(session, NO_LOCK),
         );
     } catch (error) {
-        logOf(inputs).warn(`${leftover} until the next ${recoveryCommand(inputs)}: ${reasonOf(error)}`);
+        logOf(inputs).warn(
+            formatMessage({ what: `${leftover} until the next ${recoveryCommand(inputs)}`, evidence: reasonOf(error) }),
+        );
     }
 }

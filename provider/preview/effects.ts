@@ -3,6 +3,7 @@
  * host. Throughout, `old` is the node's stored state, and `news` holds its new inputs. They are an untyped object
  * (`RawObject`), because a preview may pass Pulumi's placeholder for an unknown value in any field.
  */
+import { formatMessage } from "../basics/message";
 import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
 import { optionsOf } from "../model/options/defaults";
@@ -110,13 +111,16 @@ function changesDropIns({ role, files }: NodeOutputs, news: RawObject): boolean 
     return news["files"] === UNKNOWN || !isDeepStrictEqual(dropInContents(files), dropInContents(news["files"]));
 }
 
-const TWO_CONTROLLER_RESTART_WARNING =
-    "with two controllers, etcd has no quorum while this one restarts: the API is down meanwhile, and stays down if k0s fails to " +
-    "start. To avoid that, add a third controller first.";
+const TWO_CONTROLLER_RESTART_WARNING = formatMessage({
+    what: "with two controllers, etcd has no quorum while this one restarts",
+    evidence: "The API is down meanwhile, and stays down if k0s fails to start.",
+    advice: "To avoid that, add a third controller first.",
+});
 
-const ONLY_CONTROLLER_REBOOT_WARNING =
-    "this is the only controller: the API is down while it reboots, and stays down if the host does not come back. To avoid that, " +
-    "add two controllers in a separate `pulumi up` first.";
+const ONLY_CONTROLLER_REBOOT_WARNING = formatMessage({
+    what: "this is the only controller: the API is down while it reboots, and stays down if the host does not come back",
+    advice: "To avoid that, add two controllers in a separate `pulumi up` first.",
+});
 
 /**
  * The warning about an API outage. `voters.before` is the number of controllers before the run, and `voters.declared`
@@ -198,7 +202,10 @@ export function ignoredVersionWarning(old: NodeOutputs, news: RawObject): string
     const advice = isOlder(running, desiredVersion)
         ? 'To upgrade plain k0s, also set `upgrade: "in-place"`'
         : "k0s cannot be downgraded";
-    return `k0s.version is now ${desiredVersion}, but the node stays on ${running}, and new nodes must match the cluster. ${advice}.`;
+    return formatMessage({
+        what: `k0s.version is now ${desiredVersion}, but the node stays on ${running}, and new nodes must match the cluster`,
+        advice: `${advice}.`,
+    });
 }
 
 function versionIn({ k0s }: RawObject): string | undefined {
@@ -219,7 +226,16 @@ export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: Re
     const isUnprobed = !previewsLive(news) || containsUnknown([news["host"], news["connection"]]);
     const mayBeMoved = optionsOf(news).followsMovedHosts && news["host"] !== old.host && isUnprobed;
     const steps = [describeReplacement(old, news, order), ...describeManifestEffects(old, news)].join("; ");
-    return mayBeMoved ? `${steps}. A new address of the same machine would not replace it` : steps;
+    const mayBeDead = old.status === "unreachable" && order.oldHostOutcome === undefined;
+    return formatMessage({
+        what: steps,
+        evidence: [
+            mayBeDead
+                ? `${old.host} was unreachable when last checked. If it still is, it can only be removed from the cluster, without a reset.`
+                : undefined,
+            mayBeMoved ? "A new address of the same machine would not replace it." : undefined,
+        ],
+    });
 }
 
 function describeReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {

@@ -1,7 +1,7 @@
 /** Names and checks, in a live preview, the removal of the joins that a killed run has abandoned (safety.md 41). */
 import { bestEffort } from "../basics/best-effort";
-import { identifyJoin } from "../decide/inventory/abandoned-joins";
-import { describeUnstoredJoin, type UnstoredJoin } from "../decide/inventory/unstored-joins";
+import { identifyJoin, warnOfUnstoredJoin } from "../decide/inventory/abandoned-joins";
+import type { UnstoredJoin } from "../decide/inventory/unstored-joins";
 import type { NodeInputs } from "../model/inputs";
 import { reportObstacles } from "../operations/inventory/abandoned-joins";
 import { borrowInputs } from "../operations/inventory/borrowed-inputs";
@@ -81,10 +81,11 @@ async function previewRemoval(
     const { clusterId } = joins;
     const inputs = withPreviewTimeouts(borrowInputs(run, join, via));
     if (await isDeclaredUnderOtherAddress(run, joins, join, inputs)) return;
-    const condition = isCertain ? "is not in the program, and" : "unless its resource gets that address again,";
-    stackLog(via.owner, join.nodeName).warn(
-        `${describeUnstoredJoin(join)}, ${condition} will be ${describeRemoval(inputs.role)}`,
-    );
+    const removal = `will be ${describeRemoval(inputs.role)}`;
+    const outcome = isCertain
+        ? `is not in the program, and ${removal}`
+        : `${removal}, unless its resource gets that address again`;
+    stackLog(via.owner, join.nodeName).warn(warnOfUnstoredJoin(join, outcome));
     const subject = removalSubject(join.host);
     const hasSuccessor = run.program.nodes().some(({ kind, progress }) => kind === join.kind && progress !== "joined");
     try {

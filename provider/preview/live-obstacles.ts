@@ -1,6 +1,6 @@
 /** Shows the run's obstacles (run/obstacles.ts) what the live preview has found. */
 import type { Kube } from "../adapters/kube";
-import { MkeError } from "../basics/errors";
+import { adviceText, MkeError } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { assumeErasedMembers, isWipedMember, rebuildCommand } from "../decide/dead-nodes/wiped-nodes";
 import { healthCheckExemptions } from "../decide/removal/finish-removal";
@@ -215,7 +215,7 @@ export function reportUnredirectableWorker({ run, report }: LivePreviewContext, 
     );
     report.fail(`the removal of the controller that ${nodeName} uses`, inputs.host, {
         ...refusal,
-        advice: `Run again once SSH works. ${OTHER_RESOURCES_ADVICE}`,
+        advice: adviceText(["Run again once SSH works.", OTHER_RESOURCES_ADVICE]),
     });
 }
 

@@ -1,4 +1,5 @@
 /** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
+import { formatMessage } from "../basics/message";
 import { adviceText } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
@@ -113,7 +114,11 @@ export function checkRemoval(
             const isSilent = state === undefined && isHostSilent(probed);
             if (isSilent && inputs.onUnreachable === "fail" && failsOnObstacles)
                 report.warn(
-                    `${subject} would be refused: the host is unreachable, unless its stored \`connection\` works or \`onUnreachable\` permits that`,
+                    formatMessage({
+                        what: `${subject} would be refused: the host is unreachable`,
+                        evidence:
+                            "That does not apply if its stored `connection` works, or if `onUnreachable` permits the removal.",
+                    }),
                 );
             // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
             // plan in `existingNodePlans`. Stop if the host has no node, or if the node belongs to another resource.
@@ -162,6 +167,8 @@ export function checkRemoval(
             const planContext = { ...forecastContext, ...(isHostFinal && { isTentative: false }) };
             const mayLeaveEtcd = isRefusal(plan) || (plan.kind === "remove" && plan.steps.leave === "leave");
             const isBelowMinimum = mayLeaveEtcd && removal.minimum?.report(subject, host !== undefined) === true;
+            const warningsBefore = report.warningCount;
+            let printVerdict: (() => void) | undefined;
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
@@ -174,37 +181,54 @@ export function checkRemoval(
             else {
                 if (plan.briefOutage !== undefined && !removesServingNode)
                     report.warn(
-                        `${plan.briefOutage}, so ${subject} is previewed as that of a broken node. \`up\` waits for it, and protects its workloads if it recovers`,
+                        formatMessage({
+                            what: `${plan.briefOutage}, so ${subject} is previewed as that of a broken node`,
+                            evidence: "`up` waits for it, and protects its workloads if it recovers.",
+                        }),
                     );
                 const findings = await runChecks(plan);
                 if (findings.isUndecided || removal.replan)
                     report.undecidedCheck = () => checkRemoval(preview, removal.replan?.() ?? removal, earlierChanges);
-                const isPermitted = findings.isUndecided !== true && !isBelowMinimum;
-                const verdict = `${subject} ${isPermitted ? "is permitted" : "passes its other checks"}`;
-                const description = [verdict, ...plan.notes].join("; ");
+
                 const unchecked = [
                     ...findings.unchecked,
                     ...(removal.minimum?.isKnown === false ? ["cluster.minControllers"] : []),
                 ];
-                report.addFindings(
-                    { subject, host: inputs.host, description },
-                    { ...findings, unchecked },
-                    forecastContext,
-                );
+                if (report.addFindings({ subject, host: inputs.host }, findings, forecastContext))
+                    printVerdict = (): void => {
+                        const hasDoubts =
+                            findings.isUndecided === true || isBelowMinimum || report.warningCount > warningsBefore;
+                        report.logPassed(describeVerdict(subject, removal, hasDoubts, plan.notes), unchecked);
+                    };
                 reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
                 if (failsOnObstacles && (!isTentative || forecastContext.hasCertainLosses))
                     reportObstacles(preview, facts, findings.obstacles ?? []);
             }
-            if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);
+
             if (plan.kind !== "leave-alone" && removal.successors)
                 await previewUndeclared(preview, { session, facts }, removal.successors);
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             const drain = { nodeName, settings: removal.drain, isRemoval: true, inputs };
             if (willDrain) await report.checkDrain(kube, drain, forecastContext);
+            // The verdict comes last, so that no finding contradicts it.
+            if (report.failure === undefined) printVerdict?.();
+            if (plan.kind !== "leave-alone") announceMkeRestart(preview, facts);
             return true;
         },
     });
+}
+
+/** A preview permits nothing: `up` decides again, and knows more. */
+function describeVerdict(
+    subject: string,
+    { handover }: PlannedRemoval,
+    hasDoubts: boolean,
+    notes: readonly string[],
+): string {
+    const verdict = `${subject} passes ${hasDoubts ? "its other checks" : "the preview's checks"}`;
+    const limits = handover.kind === "replacement" ? ["only `up` can check its successor"] : [];
+    return [verdict, ...limits, ...notes].join("; ");
 }
 
 function mayEditOtherNode({ cluster, nodeName, run }: Facts): boolean {

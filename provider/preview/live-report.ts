@@ -1,3 +1,4 @@
+import { formatMessage } from "../basics/message";
 import { type ResourceRow, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
 import { findHardenedHostError, HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
@@ -41,7 +42,8 @@ export interface LivePreviewContext {
 interface CheckedPlan {
     readonly subject: string;
     readonly host: string;
-    readonly description: string;
+    /** Printed if all checks have passed. */
+    readonly description?: string;
 }
 
 export interface PlannedDrain {
@@ -66,6 +68,9 @@ export class LiveReport {
     undecidedCheck: (() => Promise<unknown>) | undefined;
     /** Returns undefined until the inputs of other nodes are known. */
     private findPendingWarnings: (() => readonly string[] | undefined) | undefined;
+
+    /** Counts the warnings so far. */
+    warningCount = 0;
 
     readonly name: string;
 
@@ -97,7 +102,13 @@ export class LiveReport {
     }
 
     warn(text: string): void {
+        this.warningCount += 1;
         this.log.warn(text);
+    }
+
+    /** `unchecked` names the checks that apply and did not run. */
+    logPassed(description: string, unchecked: readonly string[]): void {
+        this.info(unchecked.length === 0 ? description : `${description} (not checked: ${unchecked.join(", ")})`);
     }
 
     /** Prints the warnings now, or in `recheck` if `find` returns undefined. */
@@ -113,17 +124,28 @@ export class LiveReport {
      */
     addRefusal(subject: string, host: string, refusal: Refusal, forecastContext: ForecastContext): void {
         const severity = severityOf(refusal, forecastContext);
-        const { what, evidence, advice = "" } = refusal;
-        const reason = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
+        const { what, evidence } = refusal;
         // The level "open" means undecided: the refusal may no longer apply by the time the operation runs.
-        if (severity.level === "open") this.info(`${subject} would be refused now, but ${severity.reason}: ${reason}`);
-        else if (severity.level === "warning") this.warn(`${subject} would be refused: ${reason}. ${advice}`.trim());
+        if (severity.level === "open")
+            this.info(
+                formatMessage({
+                    what: `${subject} would be refused now, but ${severity.reason}`,
+                    evidence: [what, evidence],
+                }),
+            );
+        else if (severity.level === "warning")
+            this.warn(formatMessage({ ...refusal, what: `${subject} would be refused: ${what}` }));
         else this.fail(subject, host, refusal);
     }
 
     /** Reports a refusal that no step of the run can lift. */
     fail(subject: string, host: string, refusal: Refusal): void {
-        const error = toRefusedError({ ...refusal, what: `${subject} would be refused: ${refusal.what}` }, host);
+        const what = `${subject} would be refused: ${refusal.what}`;
+        // A preview changes nothing, so the error need not say that.
+        const error = toRefusedError(
+            { ...refusal, stage: PREVIEW_STAGE, what, adviceStatesEffect: true },
+            subject.endsWith(host) ? undefined : host,
+        );
         this.failure ??= refusal.topic === "workloads" ? error.withAddedAdvice(OTHER_RESOURCES_ADVICE) : error;
     }
 
@@ -133,8 +155,7 @@ export class LiveReport {
         { failed, unchecked, warnings }: Findings,
         forecastContext: ForecastContext,
     ): boolean {
-        const uncheckedNote = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
-        if (failed.length === 0) this.info(description + uncheckedNote);
+        if (failed.length === 0 && description !== undefined) this.logPassed(description, unchecked);
         warnings.forEach((warning) => this.warn(warning));
         // `dependsOnInfrastructure` means that another resource, such as a firewall rule, may fix the cause before the
         // operation runs. `isTentative` keeps such a refusal from failing the preview.
@@ -165,7 +186,7 @@ export class LiveReport {
         else if (isHostRefused) this.warn(`${subject} would be refused: ${reasonOf(error)}`);
         else if (hardenedHostError)
             this.warn(`${subject} would fail: ${withAdviceOnce(this.run, "log", hardenedHostError).message}`);
-        else this.logNotChecked(subject, reasonOf(error));
+        else this.logNotChecked(subject, formatMessage({ what: reasonOf(error), evidence: error.diagnosis.evidence }));
     }
 
     /** Reports the PodDisruptionBudgets that would block the drain, and the pods that local volumes tie to the Node. */
@@ -191,9 +212,14 @@ export class LiveReport {
             const what = `the drain of Node ${nodeName} would be held: ${budget.what}`;
             const deleteAfterSeconds = settings?.deleteBlockedPodsAfter;
             if (deleteAfterSeconds !== undefined)
-                this.warn(`${what}; after ${deleteAfterSeconds} s the pods that a budget holds are deleted`);
+                this.warn(
+                    formatMessage({
+                        what,
+                        evidence: `after ${deleteAfterSeconds} s the pods that a budget holds are deleted`,
+                    }),
+                );
             else if (!isDrainFatal(budget, isFatal ? "fail" : "continue", forecastContext))
-                this.warn(what + describeDrainTimeout(settings, isFatal));
+                this.warn(formatMessage({ what, evidence: describeDrainTimeout(settings, isFatal) }));
             else
                 this.failure ??= new RefusedError({
                     stage: DRAIN_STAGE,
@@ -238,6 +264,7 @@ export function announceMkeRestart(
     );
 }
 
+const PREVIEW_STAGE = "preview";
 const DRAIN_STAGE = "previewing the drain";
 
 export const OTHER_RESOURCES_ADVICE =
@@ -257,5 +284,5 @@ function describeDrainTimeout(settings: DrainInputs | undefined, isFatal: boolea
     const outcome = isFatal
         ? "the operation fails"
         : "the pods are stopped anyway, by default unless they have local data";
-    return `; after ${settings.timeout} s ${outcome}`;
+    return `after ${settings.timeout} s ${outcome}`;
 }

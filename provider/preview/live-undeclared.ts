@@ -1,4 +1,5 @@
 /** The live preview's warning of the settings that a successor would not get (safety.md 43). */
+import { formatMessage } from "../basics/message";
 import { checkOrWarn } from "../basics/best-effort";
 import { describeSettings, keepAdvice } from "../decide/undeclared/describe";
 import { withNeeds } from "../decide/undeclared/needs";
@@ -101,10 +102,14 @@ async function readComparison(
         const isNeeded = lacking.some(({ neededBy }) => neededBy !== undefined);
         const outcome =
             isNeeded && mayBeRefused
-                ? " If that is still needed once the new node has joined, the old node's removal is refused."
-                : "";
+                ? "If that is still needed once the new node has joined, the old node's removal is refused."
+                : undefined;
         return [
-            `the successor of ${operation.nodeName} would not get what the program does not declare: ${describeSettings(lacking)}.${outcome} ${keepAdvice(lacking, "the new node")}`,
+            formatMessage({
+                what: `the successor of ${operation.nodeName} would not get what the program does not declare`,
+                evidence: [describeSettings(lacking), outcome],
+                advice: keepAdvice(lacking, "the new node"),
+            }),
         ];
     };
 }

@@ -2,6 +2,8 @@
  * Live preview (`PULUMI_MKE_PREVIEW=live`) of an update: plans it and runs its read-only checks on the real host and
  * cluster.
  */
+import { adviceText } from "../basics/errors";
+import { formatMessage } from "../basics/message";
 import { shortList } from "../basics/text";
 import { predictCluster } from "../decide/preview/live-preview";
 import { findTurnObstacles } from "../decide/health/obstacles";
@@ -86,7 +88,12 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 isHostUnreachable: host === undefined,
             };
             if (isRefusal(plan) && plan.unannounced !== undefined) {
-                report.warn(`the update would be deferred: ${plan.what}. To include it, run \`pulumi up --refresh\`.`);
+                report.warn(
+                    formatMessage({
+                        what: `the update would be deferred: ${plan.what}`,
+                        advice: "To include it, run `pulumi up --refresh`.",
+                    }),
+                );
                 reportUnchanged(check, old);
                 return true;
             }
@@ -94,7 +101,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 if (failOnChangedHostKey(check, UPDATE_SUBJECT, facts, plan)) return false;
                 // "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes.
                 if (optionsOf(inputs).failsOnObstacles && isHostSilent(facts) && unknownInputs.length === 0) {
-                    const advice = `${plan.advice ?? ""} ${OTHER_RESOURCES_ADVICE}`;
+                    const advice = adviceText([plan.advice, OTHER_RESOURCES_ADVICE]);
                     report.addRefusal(UPDATE_SUBJECT, inputs.host, { ...plan, advice }, { earlierSteps: [] });
                 } else report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
                 return false;

@@ -1,4 +1,5 @@
 /** Errors that can be detected from inputs and state alone, so that the preview fails before the update starts. */
+import { formatMessage } from "../basics/message";
 import { RefusedError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import { haveCommonAddress } from "../model/addresses";
@@ -43,7 +44,11 @@ export function refuseDeleteFirst(replacement: DeleteFirstReplacement): RefusedE
     return notReplacedError(
         old.host,
         `changing ${replacement.replaces.join(", ")} erases the only controller before its successor joins, which would destroy the cluster`,
-        `Revert the change, or add another controller in a separate \`pulumi up\` first. ${UNLISTED_CONTROLLERS_ADVICE} ${DESTROY_CLUSTER_ADVICE}`,
+        [
+            "Revert the change, or add another controller in a separate `pulumi up` first.",
+            UNLISTED_CONTROLLERS_ADVICE,
+            DESTROY_CLUSTER_ADVICE,
+        ],
     );
 }
 
@@ -61,11 +66,11 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
     const keepsMachine = !replaces.includes("triggers") && !replaces.includes("host");
     const isPresumedHealthy = replacedSoFar > faultTolerance(voters) || (keepsMachine && old.status === "ready");
     if (!isPresumedHealthy) return undefined;
-    return notReplacedError(
-        old.host,
-        `changing ${replaces.join(", ")} removes the controller before its successor joins: ${describeTooFewControllers(voters - 1, minControllers)}`,
-        `${minControllersAdvice(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED_CONTROLLERS_ADVICE}`,
-    );
+    return notReplacedError(old.host, describeTooFewControllers(voters - 1, minControllers), [
+        minControllersAdvice(voters, isComponent),
+        "If the controller is down, run `pulumi refresh` first.",
+        UNLISTED_CONTROLLERS_ADVICE,
+    ]).withDetails({ output: `changing ${replaces.join(", ")} removes the controller before its successor joins` });
 }
 
 /**
@@ -96,7 +101,7 @@ export function refuseTooManyUnavailable(
         stage: "planning the replacement",
         host: old.host,
         what: describeShortfall(nodeKindOf(old.role), remainingCount, minimum),
-        advice: `${ONE_MACHINE_PER_RUN_ADVICE} If these nodes are down, run \`pulumi refresh\` first.`,
+        advice: [ONE_MACHINE_PER_RUN_ADVICE, "If these nodes are down, run `pulumi refresh` first."],
         topic: "replacement-refused",
     });
 }
@@ -108,7 +113,10 @@ export function minControllersNotice({
     isComponent,
 }: DeleteFirstReplacement): string | undefined {
     if (voters === undefined || voters - 1 >= minControllers) return undefined;
-    return `refused if the controller is healthy: ${describeTooFewControllers(voters - 1, minControllers)}. ${minControllersAdvice(voters, isComponent)}`;
+    return formatMessage({
+        what: `refused if the controller is healthy: ${describeTooFewControllers(voters - 1, minControllers)}`,
+        advice: minControllersAdvice(voters, isComponent),
+    });
 }
 
 function minControllersAdvice(voters: number, isComponent: boolean): string {
@@ -128,7 +136,11 @@ export function refuseShrinking(before: number, after: number, minControllers: n
     return new RefusedError({
         stage: "planning the removal",
         what: `\`hosts\` shrinks from ${before} to ${after}: ${describeTooFewControllers(after, minControllers)}`,
-        advice: `No controller was removed. Put the hosts back, or lower \`cluster.minControllers\`. ${UNLISTED_CONTROLLERS_ADVICE}`,
+        advice: [
+            "No controller was removed.",
+            "Put the hosts back, or lower `cluster.minControllers`.",
+            UNLISTED_CONTROLLERS_ADVICE,
+        ],
         topic: "quorum",
     });
 }

@@ -9,6 +9,8 @@
  * - A "departure" is a stored node that Pulumi will delete (w2 above), perhaps because an earlier run failed to.
  * - A group `isWholeCluster` if it is a control plane whose `cluster` input lists no controllers outside the group.
  */
+import { formatMessage } from "../basics/message";
+import type { NodeKind } from "../model/inputs";
 import { rowLog } from "../basics/diagnostics";
 import { type LineOptions, type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
@@ -39,7 +41,7 @@ import type { PlannedChange } from "./planned-change";
 import { awaitsCheck, awaitsLateNodes } from "./unseen-nodes";
 import { refuseShrinking, describeTooFewControllers } from "./refusals";
 
-const UNPROTECTED_NOTE = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
+const UNPROTECTED_NOTE = 'Persistent volumes there are not protected unless `drain.protection` is "strict".';
 
 /** The review for one Pulumi run. */
 export class HostListReview {
@@ -142,8 +144,13 @@ export class HostListReview {
         const formerOwner = this.formerOwnerByHost.get(host);
         if (formerOwner === undefined || !this.markReportedIfNew(host)) return;
         rowLog(diagnosticRowOf(inputs), "info").warn(
-            `${host} was last declared as ${JSON.stringify(parseOwner(formerOwner).name)}, and no alias links the two: ` +
-                'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
+            formatMessage({
+                what: `${host} was last declared as ${JSON.stringify(parseOwner(formerOwner).name)}, and no alias links the two: while that node exists, this one is refused`,
+                advice: [
+                    "Add an alias, which also applies the new settings.",
+                    'Or move the node as it is with `adopt: "takeOver"`.',
+                ],
+            }),
         );
     }
 
@@ -239,18 +246,28 @@ export class HostListReview {
             this.logOnce(storedGroup, `no longer listed: ${shortList(lostHosts, 20)} will be ${LOST_HOST_EFFECT}`);
         const departures = allDepartures.filter(({ host = "" }) => !lostHosts.includes(host));
         const { kind, hosts, isComponent } = storedGroup;
-        const removal = `${formatDepartures(departures)} will be ${describeRemoval(kind === "worker" ? kind : undefined)}${isUnprotected ? UNPROTECTED_NOTE : ""}`;
+        const removal = describeDepartures(kind, departures);
+        const hasKubelet = departures.some(({ storedOutputs }) => storedOutputs?.["role"] !== "controller");
+        const volumeNote = isUnprotected && hasKubelet ? UNPROTECTED_NOTE : undefined;
         const isWholeGroupRemoved =
             isComponent === true && departures.length === hosts.length && (currentGroup?.hosts.length ?? 0) === 0;
         if (departures.length > 0 && !isWholeGroupRemoved)
-            this.logOnce(storedGroup, `no longer listed: ${removal}`, { isDestructive: true });
+            this.logOnce(storedGroup, formatMessage({ what: `no longer listed: ${removal}`, evidence: volumeNote }), {
+                isDestructive: true,
+            });
         if (departures.length > 0 && isWholeGroupRemoved) {
             const groupLabel = kind === "worker" ? `pool (${formatCount(hosts.length, "worker")})` : "control plane";
             const destroyNote =
                 storedGroup.isWholeCluster === true
-                    ? '. With `onDestroy: "reset"` that destroys the cluster; otherwise it is refused'
-                    : "";
-            this.warnOnce(storedGroup, `the whole ${groupLabel} goes: ${removal}${destroyNote}`);
+                    ? 'With `onDestroy: "reset"` that destroys the cluster; otherwise it is refused.'
+                    : undefined;
+            this.warnOnce(
+                storedGroup,
+                formatMessage({
+                    what: `the whole ${groupLabel} goes: ${removal}`,
+                    evidence: [volumeNote, destroyNote],
+                }),
+            );
         }
         const listsAllControllers = storedGroup.isWholeCluster === true && currentGroup?.isWholeCluster === true;
         if (listsAllControllers && hosts.length !== currentGroup.hosts.length)
@@ -283,6 +300,20 @@ export class HostListReview {
         this.reportedFindings.add(finding);
         return true;
     }
+}
+
+/** Says for each host whether it is drained, which depends on its stored role and `drain`. */
+function describeDepartures(kind: NodeKind, departures: readonly Departure[]): string {
+    const removalOf = ({ storedOutputs, storedDrain }: Departure): string => {
+        const controllerRole = storedOutputs?.["role"] === "controller" ? "controller" : undefined;
+        return describeRemoval(kind === "worker" ? kind : controllerRole, storedDrain);
+    };
+    return [...new Set(departures.map(removalOf))]
+        .map(
+            (removal) =>
+                `${formatDepartures(departures.filter((each) => removalOf(each) === removal))} will be ${removal}`,
+        )
+        .join("; ");
 }
 
 function formatDepartures(departures: readonly Departure[]): string {

@@ -13,6 +13,7 @@
  *   `prefix` serves as its ID.
  * - Live preview: an optional dry run of the change against the real cluster.
  */
+import { formatMessage } from "../basics/message";
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import type { Log } from "../basics/log";
@@ -322,7 +323,10 @@ class ChangeReview {
             deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherResourceWithHost(old);
         if (otherResource !== undefined)
             logOf(news).warn(
-                `${old.host} is now listed as ${otherResource}, which will be refused. ${KEEP_KEYS_ADVICE}`,
+                formatMessage({
+                    what: `${old.host} is now listed as ${otherResource}, which will be refused`,
+                    advice: KEEP_KEYS_ADVICE,
+                }),
             );
         this.warnOfDroppedManifests(old, news);
         await this.runLivePreview({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
@@ -404,7 +408,10 @@ function describeWaiver({ drain, defaults }: RawObject): string | undefined {
     const { protection } = objectOrEmpty(drain);
     if (protection === "strict") return 'has no effect on a healthy node under `drain.protection: "strict"`';
     return protection === undefined && optionsOf({ defaults }).protectsStrictly
-        ? 'switches off the protection of `defaults: "v1"`, so a removal may erase data. Delete it, or set `drain.protection`'
+        ? formatMessage({
+              what: 'switches off the protection of `defaults: "v1"`, so a removal may erase data',
+              advice: "Delete it, or set `drain.protection`.",
+          })
         : undefined;
 }
 

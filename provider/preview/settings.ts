@@ -1,4 +1,5 @@
 /** What a preview can tell about changed k0s settings from the inputs alone. `up` compares with the hosts' values. */
+import { formatMessage } from "../basics/message";
 import { readEnvList } from "../basics/env-list";
 import { RefusedError } from "../basics/errors";
 import { shortList } from "../basics/text";
@@ -59,5 +60,10 @@ export function directoryWarnings(inputs: RawObject): string[] {
     const values = effectiveValuesOf(inputs);
     return Object.entries(DIRECTORY_INPUTS)
         .filter(([name]) => values.has(name))
-        .map(([name, advice]) => `an argument overrides ${name}, so repairs and resets miss that directory; ${advice}`);
+        .map(([name, advice]) =>
+            formatMessage({
+                what: `an argument overrides ${name}, so repairs and resets miss that directory`,
+                advice: `Instead, ${advice}.`,
+            }),
+        );
 }

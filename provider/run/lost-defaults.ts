@@ -1,12 +1,15 @@
+import { formatMessage } from "../basics/message";
 import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
 import { parseLifecycle } from "../model/program/intent";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { Run } from "./run";
 
-const WARNING =
-    'the controllers have `defaults: "v1"`, but this worker does not, because its `cluster` is not their output itself. ' +
-    'Only the default of `drain.protection` is inherited. Set `defaults: "v1"` on the pool or worker';
+const WARNING = formatMessage({
+    what: 'the controllers have `defaults: "v1"`, but this worker does not, because its `cluster` is not their output itself',
+    evidence: "Only the default of `drain.protection` is inherited.",
+    advice: 'Set `defaults: "v1"` on the pool or worker.',
+});
 
 /**
  * Returns true if a worker lacks the `defaults` of its controllers, and warns once for each pool. `recordedDefaults` are

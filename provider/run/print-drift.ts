@@ -1,4 +1,5 @@
 /** Pulumi shows no outputs of an unchanged resource, so drift is logged: each entry once in a run, at every log level. */
+import { formatMessage } from "../basics/message";
 import { rowLog } from "../basics/diagnostics";
 import { type Drift, isClusterDrift } from "../model/drift";
 import { describeDrift, reportedSentence, summarizeDrift } from "../model/drift-sentences";
@@ -18,5 +19,5 @@ export function printDrift(run: Run, outs: NodeOutputs): void {
     const isFresh = run.program.resourceOf(outs) === undefined;
     const reported = (outs.reported ?? []).filter((entry) => isNew("reported", entry));
     for (const sentence of reported.map(describeDrift))
-        log.warn(reportedSentence(isFresh ? sentence : `${sentence.replace(/\.$/, "")}. ${STORED_ADVICE}`));
+        log.warn(formatMessage({ what: reportedSentence(sentence), advice: isFresh ? undefined : STORED_ADVICE }));
 }

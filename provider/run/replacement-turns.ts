@@ -7,7 +7,7 @@
  * successor has joined. A "group" is a control plane or a worker pool, and each group has its own queue of turns.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { RefusedError, nothingChangedNote } from "../basics/errors";
+import { RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { NamedQueues } from "../basics/queue";
 import type { NodeInputs } from "../model/inputs";
@@ -188,8 +188,7 @@ function rolloutStoppedError({ host }: ReplacedResource, reason: string): Refuse
     return new RefusedError({
         stage: "planning the replacement",
         host,
-        what: `the rollout has stopped, because ${reason}`,
-        advice: [nothingChangedNote(false), "Fix that failure, then run `pulumi up` to continue."],
-        topic: "replacement-refused",
+        what: `the rollout has stopped, because ${reason}; this node was not changed`,
+        followsFailure: true,
     });
 }

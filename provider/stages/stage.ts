@@ -9,7 +9,7 @@
 import { KubeError } from "../adapters/kube/errors";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { reasonOf } from "../basics/errors";
+import { MkeError, reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { LogLevel } from "../basics/log-levels";
 import { withProgressLog } from "../basics/progress";
@@ -211,7 +211,8 @@ async function runWithLogging<Result extends StageResult>(
         }
         return result;
     } catch (error) {
-        log.line(`${name} … failed after ${elapsed()}`, "quiet");
+        const followsFailure = error instanceof MkeError && error.details.followsFailure === true;
+        log.line(`${name} … failed after ${elapsed()}`, followsFailure ? "debug" : "quiet");
         throw error;
     }
 }

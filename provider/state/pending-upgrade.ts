@@ -85,15 +85,20 @@ export function upgradeRefusedError(
     fix?: string,
 ): RefusedError {
     const rollForwardAdvice = isOlder(to, from)
-        ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped. To only return a drained node to service, remove \`upgrade\`.`
-        : "";
+        ? [
+              `Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`,
+              "To only return a drained node to service, remove `upgrade`.",
+          ]
+        : undefined;
     return new RefusedError({
         stage: "planning the upgrade",
         host: stringify(olds.host),
         what: problem,
         advice: [
             fix,
-            `The node was not changed.${rollForwardAdvice} If it no longer runs ${from}, run \`pulumi refresh\` first.`,
+            "The node was not changed.",
+            rollForwardAdvice,
+            `If it no longer runs ${from}, run \`pulumi refresh\` first.`,
         ],
         topic: "upgrade-refused",
     });

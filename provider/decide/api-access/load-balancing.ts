@@ -1,3 +1,4 @@
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { parseVersion } from "../../model/versions/k0s-version";
@@ -12,11 +13,14 @@ const KUBE_PROXY_RESTART_SINCE: Readonly<Record<number, number>> = { 33: 11, 34:
  */
 export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
     if (konnectivity === undefined || isLoadBalanced(konnectivity, cluster)) return undefined;
-    return (
-        "this cluster will have several controllers, konnectivity and no load balancer: `kubectl logs`, `kubectl exec` and " +
-        "admission webhooks will fail on all controllers but one. Enable `spec.network.nodeLocalLoadBalancing`, or set " +
-        `\`spec.api.externalAddress\` to a load balancer that also forwards port ${konnectivity.port}.`
-    );
+    return formatMessage({
+        what: "this cluster will have several controllers, konnectivity and no load balancer",
+        evidence: "`kubectl logs`, `kubectl exec` and admission webhooks will fail on all controllers but one.",
+        advice: [
+            "Enable `spec.network.nodeLocalLoadBalancing`.",
+            `Or set \`spec.api.externalAddress\` to a load balancer that also forwards port ${konnectivity.port}.`,
+        ],
+    });
 }
 
 /**
@@ -27,11 +31,13 @@ export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: Clu
     const { k0sVersion } = cluster.helperController;
     if (kubeProxy === undefined || isLoadBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion))
         return undefined;
-    return (
-        `kube-proxy may still use the removed controller and miss Service changes, because k0s ${k0sVersion} does not restart it. ` +
-        "Once `kubectl -n kube-system get configmap kube-proxy -o yaml` shows a remaining controller as its server, " +
-        "run `kubectl -n kube-system rollout restart daemonset kube-proxy`."
-    );
+    return formatMessage({
+        what: `kube-proxy may still use the removed controller and miss Service changes, because k0s ${k0sVersion} does not restart it`,
+        advice: adviceToPaste(
+            "Once `kubectl -n kube-system get configmap kube-proxy -o yaml` shows a remaining controller as its server, run:",
+            "kubectl -n kube-system rollout restart daemonset kube-proxy",
+        ),
+    });
 }
 
 /** Any address that is not a controller's own counts as a load balancer. */

@@ -1,5 +1,6 @@
 /** Decides what a run does about the joins that Pulumi never stored (safety.md 41). */
-import { formatMessage } from "../../basics/message";
+import { formatMessage, type Lines } from "../../basics/message";
+
 import { haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex, type NodeObject, tryParseMemberId } from "../../model/cluster";
 import type { DepartingNode } from "../../model/program/intent";
@@ -16,7 +17,7 @@ import { RESOURCE_ANNOTATION } from "../identity/recorded-nodes";
 import type { Facts, Plan } from "../tasks/facts";
 import { decideRemovalIfDead, decideRemoveFromCluster } from "../tasks/remove";
 import type { Declared, Inventory } from "./inventory";
-import { describeUnstoredJoin, type UnstoredJoin } from "./unstored-joins";
+import { type UnstoredJoin } from "./unstored-joins";
 
 export const ABANDONED_TOPIC = "abandoned-join";
 
@@ -66,21 +67,34 @@ export function blocksControllerChanges({ kind, isInCluster, obstacle }: Unstore
 
 export function refuseOverObstacle(join: UnstoredJoin): Refusal {
     const { what = "", advice = "" } = join.obstacle ?? {};
-    const refusal = refuse(`${describeUnstoredJoin(join)}, cannot be removed: ${what}`, [], ABANDONED_TOPIC);
-    return { ...refusal, advice: `${advice} ${redeclareAdvice(join)}`.trim() };
+    const refusal = refuse(
+        `${describeNode(join)} cannot be removed: ${what}`,
+        [describeInterruption(join)],
+        ABANDONED_TOPIC,
+    );
+    return { ...refusal, advice: `${advice}\n${redeclareAdvice(join)}`.trim() };
+}
+
+/** A warning that says what becomes of the node. `outcome` is the predicate of its first line. */
+export function warnOfUnstoredJoin(join: UnstoredJoin, outcome: string, advice?: Lines): string {
+    return formatMessage({ what: `${describeNode(join)} ${outcome}`, evidence: describeInterruption(join), advice });
+}
+
+function describeNode({ kind, host, nodeName }: UnstoredJoin): string {
+    return `the ${kind} ${nodeName} (${host})`;
+}
+
+function describeInterruption({ owner }: UnstoredJoin): string {
+    return `Its join as ${JSON.stringify(parseOwner(owner).name)} was interrupted before Pulumi stored it.`;
 }
 
 /** The run cannot tell a part of the program that is still to come from one that was deleted. */
 export function describeUndecidedJoin(join: UnstoredJoin): string {
-    return formatMessage({
-        what: `the ${join.kind} ${join.nodeName} (${join.host}) has not been declared so far`,
-        evidence: [
-            `Its join as ${JSON.stringify(parseOwner(join.owner).name)} was interrupted before Pulumi stored it.`,
-            "Unless the program declares it after an `await`, it is removed and ERASED if this run deletes a node.",
-            "Otherwise it may stay in the cluster without a resource, so do not terminate its machine.",
-        ],
-        advice: redeclareAdvice(join),
-    });
+    return warnOfUnstoredJoin(join, "has not been declared so far", [
+        "Unless the program declares it after an `await`, it is removed and ERASED if this run deletes a node.",
+        "Otherwise it may stay in the cluster without a resource, so do not terminate its machine.",
+        redeclareAdvice(join),
+    ]);
 }
 
 export function describeStrayVoter({ owner, host, nodeName }: UnstoredJoin): string {

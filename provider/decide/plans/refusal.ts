@@ -32,6 +32,13 @@ export interface Refusal extends Diagnosis, Pick<ErrorDetails, "matrixCell"> {
     readonly begun?: boolean;
     /** `advice` already says whether anything was changed, so the error omits the standard note about that. */
     readonly adviceStatesEffect?: true;
+    /** See `ErrorDetails.followsFailure`. */
+    readonly followsFailure?: true;
+}
+
+/** The refusal of an operation that only waited for one that has failed. `what` names that operation. */
+export function refuseAfterOtherFailure(what: string): Refusal {
+    return { ...refuse(what, []), failsWithoutWaiting: true, adviceStatesEffect: true, followsFailure: true };
 }
 
 /** `what` states the problem, `evidence` lists supporting details, and `topic` names a section of the runbook. */
@@ -61,6 +68,7 @@ export function toRefusedError(refusal: Refusal, host: string | undefined): Refu
         begun = false,
         adviceStatesEffect,
         matrixCell,
+        followsFailure,
     } = refusal;
     const effect = adviceStatesEffect === true ? undefined : nothingChangedNote(begun);
     return new RefusedError({
@@ -71,5 +79,6 @@ export function toRefusedError(refusal: Refusal, host: string | undefined): Refu
         advice: [effect, advice],
         topic,
         matrixCell,
+        followsFailure,
     });
 }

@@ -32,7 +32,7 @@ import { isOtherMachine } from "../identity/identity";
 import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../join/joined-nodes";
 import { recordedControllers, recordedWorkers } from "../identity/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
-import { type Refusal, refuse } from "../plans/refusal";
+import { type Refusal, refuse, refuseAfterOtherFailure } from "../plans/refusal";
 import { allowForTerminations } from "./remaining-nodes";
 import { nodesThatCount } from "../health/other-nodes";
 import { permitsDestroy } from "./partial-destroy";
@@ -167,9 +167,9 @@ function refuseErasingHealthyNode(context: NodeDeleteContext, cluster: ClusterFa
 function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext: ClusterContext): Refusal | undefined {
     const failure = failures.length === 0 ? undefined : failures.find(createClusterFilter(clusterContext));
     if (failure === undefined) return undefined;
-    // One line without advice, so that the failure itself stands out among the refusals of a large pool.
-    const what = `it stays in the cluster, because the operation on ${quoteResourceName(failure)} has failed`;
-    return { ...refuse(what, []), failsWithoutWaiting: true, adviceStatesEffect: true };
+    return refuseAfterOtherFailure(
+        `it stays in the cluster, because the operation on ${quoteResourceName(failure)} has failed`,
+    );
 }
 
 /**

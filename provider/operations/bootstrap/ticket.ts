@@ -3,6 +3,7 @@
  * state, and in the host's marker. A bootstrap requires both copies to match, so a wiped or replaced host never starts
  * a second cluster (safety.md 27).
  */
+import { formatMessage } from "../../basics/message";
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
@@ -106,7 +107,9 @@ export async function rollBackBootstrap(target: HostView, inputs: NodeInputs, ho
     // etcd may have started between the probe and the stop.
     if ((await probeTarget(target, { inputs, state: {} })).data.etcdDatabase) {
         const advice = "Run `pulumi up` with `bootstrap: true` to finish it, or reset the host by hand.";
-        machine.log.warn(`the unfinished cluster on ${host.address} has etcd data and is kept. ${advice}`);
+        machine.log.warn(
+            formatMessage({ what: `the unfinished cluster on ${host.address} has etcd data and is kept`, advice }),
+        );
         return;
     }
     await resetHost(machine);

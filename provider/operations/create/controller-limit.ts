@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { openHost } from "../../adapters/ssh/pool";
 import { bestEffort } from "../../basics/best-effort";
 import { addressesOf, haveCommonAddress, peerAddressesOf } from "../../model/addresses";
@@ -33,9 +34,13 @@ export async function warnIfOverMaxControllers(
     const peakControllerCount = members.length + 1 + willJoin.filter(Boolean).length;
     if (peakControllerCount <= maxControllers) return;
     session.log.warn(
-        `if all new hosts join in this run, there would be ${peakControllerCount} controllers, and the join that exceeds ` +
-            `cluster.maxControllers (${maxControllers}) is refused. New controllers join before old ones leave: ` +
-            `set \`cluster.maxControllers\` to ${peakControllerCount}, or replace fewer hosts per run, for example with --target`,
+        formatMessage({
+            what: `if all new hosts join in this run, there would be ${peakControllerCount} controllers, and the join that exceeds cluster.maxControllers (${maxControllers}) is refused`,
+            advice: [
+                `New controllers join before old ones leave, so set \`cluster.maxControllers\` to ${peakControllerCount}.`,
+                "Or replace fewer hosts per run, for example with `--target`.",
+            ],
+        }),
     );
 }
 

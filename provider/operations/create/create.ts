@@ -105,9 +105,11 @@ function explainNotBootstrapped({ urn }: BootstrapTicket, inputs: NodeInputs, er
     return new RefusedError({
         ...error.details,
         what: `no listed host runs a controller, and ${reason}`,
-        advice:
-            "If the cluster runs on other hosts, add one of them to `cluster.controllers`. If it is lost, restore a backup. " +
+        advice: [
+            "If the cluster runs on other hosts, add one of them to `cluster.controllers`.",
+            "If it is lost, restore a backup.",
             `To create a new, empty cluster in a stack that has no nodes, ${removeInputsAdvice}run \`pulumi up --replace ${shellQuoteIfNeeded(urn)}\`.`,
+        ],
         topic: "bootstrap-spent",
     });
 }

@@ -11,6 +11,7 @@
  * has renewed no Lease for a minute. Pulumi normally creates before it deletes, so a dead c1 could block the join of
  * its replacement c4. If the user permits it, c4's create therefore removes c1 first (safety.md 25).
  */
+import { formatMessage } from "../../basics/message";
 import { documentPath } from "../../basics/docs-path";
 import { HostChangedError, RefusedError } from "../../basics/errors";
 import { lackingValuesWarning, listLackingAtAdoption } from "../../decide/declared/values";
@@ -20,11 +21,11 @@ import { missingTokenFileWarning } from "../../decide/join/bootstrap";
 import { refuseWhileCloudInitRuns } from "../../decide/join/cloud-init";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { removeUnreachableAdvice, findDownPredecessors } from "../../decide/dead-nodes/predecessors";
-import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
+import { type Refusal, refuseAfterOtherFailure, toRefusedError } from "../../decide/plans/refusal";
 import { statusOf } from "../../decide/dead-nodes/dead-nodes";
 import { unknownTokenWarning } from "../../decide/join/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
-import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
+import type { Facts } from "../../decide/tasks/facts";
 import type { StoredNodeSettings, Origin } from "../../model/host";
 import type { ObservedOutputs } from "../../model/outputs";
 import { completeYieldedJoin } from "../../pipelines/add-controller";
@@ -165,9 +166,10 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
     const { clusterId } = facts.cluster.helperController;
     const failedNode = session.run.failures.findBlockingNode(clusterId, "joins", facts.nodeName);
     if (failedNode !== undefined && facts.inputs.role !== "worker") {
-        const advice = `Fix the error of ${failedNode}, then run \`pulumi up\` again.`;
-        const refusal = refuse(`the rollout stopped, because ${failedNode} has not completed its join`, []);
-        throw toRefusedError({ ...refusal, advice, begun: hasPartialChanges(facts) }, facts.inputs.host);
+        const refusal = refuseAfterOtherFailure(
+            `the rollout stopped, because ${failedNode} has not completed its join`,
+        );
+        throw toRefusedError(refusal, facts.inputs.host);
     }
     // `prepare` is skipped if only the plan under the lock permits the join.
     requireFinishedCloudInit(facts);
@@ -259,7 +261,12 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
         // Warn if the controller lacks `--token-file`: it would create a second cluster if it lost its etcd data.
         const tokenFileWarning = missingTokenFileWarning(operation.hostFacts);
         if (tokenFileWarning !== undefined)
-            log.warn(`${tokenFileWarning}; see ${documentPath("guides/first-controller.md")}`);
+            log.warn(
+                formatMessage({
+                    what: tokenFileWarning,
+                    advice: `To prevent that, see ${documentPath("guides/first-controller.md")}`,
+                }),
+            );
         const unapplied = originOf(plan) === "adopted" ? findUnappliedInputs(plan.host, facts.inputs) : undefined;
         return { id: resourceIdOf(operation), outputs, unapplied };
     } catch (error) {

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { unappliedInputDrift, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import type { Log } from "../../basics/log";
 import { type NodeOutputs, withAddedDrift } from "../../state/outputs";
@@ -8,7 +9,10 @@ import { type NodeOutputs, withAddedDrift } from "../../state/outputs";
  */
 export function deferUnappliedInputs(outs: NodeOutputs, { names, addedPaths }: UnappliedInputs, log: Log): NodeOutputs {
     log.warn(
-        `an earlier run set this node up with other values of ${names.join(", ")}. Run \`pulumi up\` again to apply the current values.`,
+        formatMessage({
+            what: `an earlier run set this node up with other values of ${names.join(", ")}`,
+            advice: "Run `pulumi up` again to apply the current values.",
+        }),
     );
     // An update finds new files and new triggers only by comparing the inputs with the state.
     const appliedOuts: NodeOutputs = {

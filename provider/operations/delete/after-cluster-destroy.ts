@@ -5,8 +5,9 @@
  * controller destroys the cluster. Pulumi may still have to delete a worker afterwards, or to repeat the controller's
  * delete after an interruption. All that remains for such a delete is to reset the host, which erases k0s from it.
  */
+import { adviceToPaste } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
-import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { isErased } from "../../decide/identity/unclaimed-host";
 import { isInterruptedClusterDestroy, planAfterClusterDestroy } from "../../decide/removal/last-controller";
@@ -127,7 +128,10 @@ function skipResetOrRefuse(inputs: NodeInputs): void {
             stage: "resetting",
             host: inputs.host,
             what: "the host is unreachable, and its cluster was destroyed",
-            advice: 'Restore SSH access, or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
+            advice: [
+                "Restore SSH access.",
+                'Or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
+            ],
         });
     }
     logSkippedReset(inputs, "its cluster was destroyed and its host is unreachable: skipping the reset");
@@ -152,10 +156,16 @@ export function withStateDeleteAdvice(
         "for (const r of JSON.parse(fs.readFileSync(0)).deployment.resources.reverse()) " +
         `if (r.type.startsWith("${TYPE_PREFIX}") && r.outputs.clusterId === ${JSON.stringify(clusterId)}) console.log(r.urn)`;
     const advice = [
-        ...(error.details.advice === undefined ? [] : [adviceText(error.details.advice)]),
-        "A network outage looks the same as a cluster that no longer exists. If all of its machines are gone for good, delete this " +
-            `node from the state with \`pulumi state delete --yes ${shellQuoteIfNeeded(buildNodeUrn(owner, nodeKindOf(role)))}\`, or all nodes of the cluster with:`,
-        `  pulumi stack export | node -e ${shellQuoteIfNeeded(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,
+        error.details.advice,
+        "A network outage looks the same as a cluster that no longer exists.",
+        adviceToPaste(
+            "If all of its machines are gone for good, delete this node from the state:",
+            `pulumi state delete --yes ${shellQuoteIfNeeded(buildNodeUrn(owner, nodeKindOf(role)))}`,
+        ),
+        adviceToPaste(
+            "Or delete all nodes of the cluster from the state:",
+            `pulumi stack export | node -e ${shellQuoteIfNeeded(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,
+        ),
     ];
-    return new ConnectionError({ ...error.details, advice: advice.join("\n"), retryable: error.retryable });
+    return new ConnectionError({ ...error.details, advice, retryable: error.retryable });
 }

@@ -195,7 +195,8 @@ export async function checkSuccessor(
             ...error.details,
             stage: "planning the replacement",
             host: old.host,
-            what: `the node was not removed, because its successor could not join (${stage}): ${what}`,
+            what: `the node was not removed, because its successor could not join (${stage})`,
+            output: [what, error.details.output].join("\n"),
             topic: error.topic ?? "replacement-refused",
         });
     }

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
-import { ConnectionError, findHardenedHostError, MkeError, RefusedError } from "../../basics/errors";
+import { adviceText, ConnectionError, findHardenedHostError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { withNextStep } from "../../basics/next-step";
 import { inRetryScope } from "../../basics/retry-scope";
@@ -105,7 +105,7 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     if (findHardenedHostError(error) !== undefined && run.program.checkedInputs().length === 0)
         advice.push(STORED_CONNECTION_ADVICE);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
-    return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(advice.join(" "));
+    return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(adviceText(advice));
 }
 
 function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover): unknown {
@@ -276,6 +276,6 @@ function notResetError(host: string, { what, evidence, advice = "", topic }: Ref
         topic,
         what: `the host was not reset: ${what}`,
         output: evidence.join("\n"),
-        advice: `The node has left the cluster; only the reset of its host remains. ${advice}`,
+        advice: ["The node has left the cluster; only the reset of its host remains.", advice],
     });
 }

@@ -1,4 +1,5 @@
 /** Gathers what Pulumi does not tell a provider about a run that shows no program. */
+import { formatMessage } from "../../basics/message";
 import { findPartialDestroy } from "../../decide/removal/partial-destroy";
 import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import type { Facts } from "../../decide/tasks/facts";
@@ -12,9 +13,11 @@ import { readPulumiCommand } from "../reconcile/pulumi-command";
 import { readStoredResources } from "../reconcile/stored-outputs";
 import { logOf } from "../reconcile/target";
 
-const UNKNOWN_COMMAND =
-    "the arguments of the Pulumi CLI cannot be read, so `--target` and `--exclude` go unnoticed. If the state permits " +
-    "the cluster's end, this run counts as a full destroy, which protects no volume. To remove only some nodes, delete them from the program";
+const UNKNOWN_COMMAND = formatMessage({
+    what: "the arguments of the Pulumi CLI cannot be read, so `--target` and `--exclude` go unnoticed",
+    evidence: "If the state permits the cluster's end, this run counts as a full destroy, which protects no volume.",
+    advice: "To remove only some nodes, delete them from the program.",
+});
 
 export async function readPartialDestroy(
     run: Run,

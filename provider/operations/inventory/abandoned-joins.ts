@@ -2,6 +2,7 @@
  * Pulumi does not know an abandoned join, but may terminate its machine at the end of a successful run. So the run's
  * first operation removes the node, and the run fails if the node stays (safety.md 41).
  */
+import { formatMessage } from "../../basics/message";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
 import { reasonOf, RefusedError } from "../../basics/errors";
@@ -91,8 +92,7 @@ export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVo
     for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle !== undefined)) {
         const refusal = refuseOverObstacle(join);
         if (changesVoters && blocksControllerChanges(join)) throw toRefusedError(refusal, via.host);
-        if (joins.isFirst("warning", join))
-            stackLog(via.owner, join.nodeName).warn(`${refusal.what}. ${refusal.advice ?? ""}`);
+        if (joins.isFirst("warning", join)) stackLog(via.owner, join.nodeName).warn(formatMessage(refusal));
     }
     for (const join of joins.selectMissing())
         if (joins.isFirst("missing", join)) stackLog(via.owner, join.nodeName).warn(describeUndecidedJoin(join));

@@ -1,4 +1,5 @@
 /** If the cluster is not read, only Pulumi's pending creates hint at the abandoned joins that `pulumi up` would remove. */
+import { formatMessage } from "../../basics/message";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { parseOwner } from "../../model/program/owner";
 import { asString } from "../../model/raw-object";
@@ -31,9 +32,11 @@ export async function announceDroppedCreates(run: Run, stackOwner: string): Prom
         // After a killed replacement, the resource's name stands for the old node.
         const label = nodes.some((node) => node.owner === owner) ? (host ?? name) : name;
         stackLog(stackOwner, asString(resource?.inputs["nodeName"]) ?? label).warn(
-            `a run was killed while it created ${JSON.stringify(name)} on ${host ?? "its host"}. If that join has left a ${kind} that the program ` +
-                "does not declare, it will be removed and ERASED by `pulumi up --refresh`, or by any run that changes a node. " +
-                "Afterwards, `pulumi refresh --clear-pending-creates` ends this warning.",
+            formatMessage({
+                what: `a run was killed while it created ${JSON.stringify(name)} on ${host ?? "its host"}, so that host may be ERASED`,
+                evidence: `If that join has left a ${kind} that the program does not declare, it will be removed and ERASED by \`pulumi up --refresh\`, or by any run that changes a node.`,
+                advice: "Afterwards, `pulumi refresh --clear-pending-creates` ends this warning.",
+            }),
         );
     }
     return creates.filter((create) => isDroppedByCreate.get(create));

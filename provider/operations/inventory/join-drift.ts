@@ -1,4 +1,5 @@
 /** Pulumi calls the provider only for its own resources. So one of them reports an unstored join as drift, and is updated. */
+import { formatMessage } from "../../basics/message";
 import { checkOrWarn } from "../../basics/best-effort";
 import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
@@ -51,8 +52,7 @@ export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: 
     const joins = await checkOrWarn(log, "for nodes that a killed run has left", reading);
     if (joins === undefined || joins.all.length === 0) return [];
     for (const join of joins.all.filter((one) => one.obstacle !== undefined && joins.isFirst("warning", one))) {
-        const { what, advice = "" } = refuseOverObstacle(join);
-        stackLog(outs.owner, join.nodeName).warn(`${what}. ${advice}`);
+        stackLog(outs.owner, join.nodeName).warn(formatMessage(refuseOverObstacle(join)));
     }
     const isUsable = ({ clusterId, resource }: StoredNode): boolean =>
         clusterId === joins.clusterId &&

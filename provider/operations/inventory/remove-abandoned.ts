@@ -8,6 +8,7 @@ import {
     hasMarkerOf,
     identifyJoin,
     redeclareAdvice,
+    warnOfUnstoredJoin,
 } from "../../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import type { RemovePlan } from "../../decide/plans/plan-types";
@@ -44,7 +45,7 @@ export async function removeAbandonedJoin(
     const known = { clusterId: joins.clusterId, nodeName: join.nodeName };
     if (await isDeclaredUnderOtherAddress(run, joins, join, inputs)) return;
     stackLog(via.owner, join.nodeName).warn(
-        `${describeUnstoredJoin(join)}, is not in the program, and will be removed and ERASED`,
+        warnOfUnstoredJoin(join, "is not in the program, and will be removed and ERASED"),
     );
     try {
         const state = await observe(newNode(run, inputs, known), async (session) =>
@@ -54,8 +55,8 @@ export async function removeAbandonedJoin(
         await run.inFlight.track(node, "remove", () => reconcile(node, removalTask(node, joins, join)));
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
-        const advice = `This is ${describeUnstoredJoin(join)}. The program does not declare it, so it must leave. ${redeclareAdvice(join)}`;
-        throw withNextStep(error).withAddedAdvice(advice);
+        const reason = `This is ${describeUnstoredJoin(join)}. The program does not declare it, so it must leave.`;
+        throw withNextStep(error).withAddedAdvice(reason).withAddedAdvice(redeclareAdvice(join));
     }
 }
 

@@ -5,6 +5,7 @@
  * `helperController` is the controller through which the provider accesses the cluster. `target` is the resource's own
  * host.
  */
+import { formatMessage } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
 import { apiAccessOf, apiServerOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
@@ -43,7 +44,12 @@ export async function withResolvedServers(
     // The annotation records a kubelet's API server. A Node without it is assumed to use `spec.api.externalAddress`.
     const urls = facts.nodes.map(({ annotations }) => annotations[API_SERVER_ANNOTATION] ?? externalUrl);
     const resolvedApiHosts = await resolveServers(helperController, urls, deadline).catch((error: unknown) => {
-        log.warn(`the API servers that workers use could not be looked up: ${reasonOf(error)}`);
+        log.warn(
+            formatMessage({
+                what: "the API servers that workers use could not be looked up",
+                evidence: reasonOf(error),
+            }),
+        );
         return undefined;
     });
     const frozenServers = await readFrozenServers(kube, facts);

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { readEngineArguments } from "../../adapters/local/engine-arguments";
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
@@ -40,7 +41,10 @@ async function exportOrWarn(run: Run, owner: string): Promise<StackState | Unrea
     if (state === undefined) return { unreadable: "Pulumi did not start this process" };
     if ("unreadable" in state)
         stackLog(owner, "pulumi-mke").warn(
-            `the stack's state cannot be read, so this run may overlook nodes that the program does not declare: ${state.unreadable}`,
+            formatMessage({
+                what: "the stack's state cannot be read, so this run may overlook nodes that the program does not declare",
+                evidence: state.unreadable,
+            }),
         );
     return state;
 }

@@ -55,7 +55,10 @@ export function deferredError(node: NodeOutputs, deferredNode: string): RefusedE
         stage: "waiting for its turn",
         host: node.host,
         what: `the update of ${deferredNode} was deferred, but workers may lose the API until every node has the new settings`,
-        advice: `Fix the cause that the warning names, then run ${recoveryCommand(node)}. To update another node first, add \`--target\`.`,
+        advice: [
+            `Fix the cause that the warning names, then run ${recoveryCommand(node)}.`,
+            "To update another node first, add `--target`.",
+        ],
         topic: "k0s-settings",
     });
 }

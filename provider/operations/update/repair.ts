@@ -12,6 +12,7 @@
  *
  * A change that cannot proceed is "deferred": the update succeeds with a warning, and a later `pulumi up` retries.
  */
+import { formatMessage } from "../../basics/message";
 import { MkeError, RefusedError } from "../../basics/errors";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
@@ -147,7 +148,12 @@ export function repairTask(
             // which works without the host.
             await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const reason = round.facts.unreachableReason ?? describeDrift(UNREACHABLE_DRIFT);
-            round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
+            round.session.log.warn(
+                formatMessage({
+                    what: "the host is unreachable; its settings are stored, and the drift remains",
+                    evidence: reason,
+                }),
+            );
             const outputs = withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]);
             return applied({ ...outputs, origin: undefined });
         },

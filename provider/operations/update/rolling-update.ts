@@ -10,6 +10,7 @@
  * Before an update disrupts a healthy node, it waits for its "turn": permission to take the node out of service. An
  * update that stays blocked is "deferred": it succeeds with a warning, and leaves its changes for a later run.
  */
+import { formatMessage } from "../../basics/message";
 import { documentPath } from "../../basics/docs-path";
 import { toRefusedError } from "../../decide/plans/refusal";
 import { describeRolloutStop } from "../../decide/rollout/rollout-blockers";
@@ -109,8 +110,12 @@ async function updateOrDefer(update: RollingUpdate, work: Exclude<UpdateWork, "p
         return result;
     }
     const { what, unannounced: drift } = result;
-    const advice = drift ? "the next `pulumi up` announces and runs it" : "run `pulumi up` again afterwards";
-    participant.log.warn(`update deferred: ${what.replace(/\.$/, "")}; ${advice}`);
+    const advice = drift ? "The next `pulumi up` announces and runs it." : "Run `pulumi up` again afterwards.";
+    // A node that only waited for another's failure says so in one line.
+    const followsFailure = update.run.failures.findBlockingNode(olds.clusterId, "turns", olds.nodeName) !== undefined;
+    participant.log.warn(
+        formatMessage({ what: `update deferred: ${what}`, advice: followsFailure && !drift ? undefined : advice }),
+    );
     // Keep the old values of the unapplied inputs in the state, so that the next `diff` finds the changes again.
     const { outs } = storeInputs({ ...update, newInputs: revertUnappliedInputs(newInputs, olds) });
     const found = drift && ({ status: "degraded", state: summarizeDrift(drift), drift } as const);
@@ -256,8 +261,10 @@ export function reportVersionMismatch(outs: NodeOutputs): NodeOutputs {
     const targetVersion = upgradeTarget(outs);
     if (targetVersion === undefined || k0sVersion === undefined || k0sVersion === targetVersion) return outs;
     const advice = isOlder(k0sVersion, targetVersion)
-        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
-        : "it is not downgraded";
-    logOf(inputsFromOutputs(outs)).warn(`the node runs k0s ${k0sVersion}, not ${targetVersion}; ${advice}`);
+        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes).`
+        : "It is not downgraded.";
+    logOf(inputsFromOutputs(outs)).warn(
+        formatMessage({ what: `the node runs k0s ${k0sVersion}, not ${targetVersion}`, advice }),
+    );
     return withPendingUpgrade(outs);
 }

@@ -9,10 +9,11 @@
  * A "pool" here is an availability limit (`inputs.pool`): a name that workers share, and how many of them may be
  * unavailable at once. A "component" is the Pulumi component resource that declares a group of workers.
  */
+import { formatMessage } from "../../basics/message";
 import { bestEffort } from "../../basics/best-effort";
 import { processDrift } from "../../decide/host/processes";
 import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
-import { type Refusal, refuse } from "../../decide/plans/refusal";
+import { type Refusal, refuseAfterOtherFailure } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/rollout/change-sequence";
 import { isNodeWorking } from "../../decide/repair/repair-plan";
 import { findTurnObstacles, type RefusedObstacle } from "../../decide/health/obstacles";
@@ -76,13 +77,13 @@ export function blockedTurnOf(facts: Facts, plan: NodeUpdate): BlockedTurn | und
     const { blockers, awaitsControllerJoin } = plan;
     if (blockers.length === 0) return undefined;
     const reasons = blockers.map(({ what }) => what).join("; ");
-    const advice = collectAdvice(blockers).join(" ");
+
     // A `transient` blocker should clear by itself. An unhealthy other node ("unhealthy-bystander") might recover.
     const areAllTransient = blockers.every(({ transient }) => transient);
     const mayAllClear = blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander");
     return {
         kind: "blocked",
-        what: [reasons, advice].filter(Boolean).join(". "),
+        what: formatMessage({ what: reasons, advice: collectAdvice(blockers) }),
         awaitsControllerJoin,
         obstacles: findTurnObstacles(facts, plan),
         nodesToVerify: findNodesToVerify(facts, blockers),
@@ -256,7 +257,6 @@ function reportUnfinishedWork(
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {
     const what = describeRolloutStop(failedNode, nodeName);
-    if (failedNode === undefined || what === undefined) return undefined;
-    const advice = `Fix the error of ${failedNode} or revert the change, then run \`pulumi up\` again.`;
-    return { ...refuse(what, []), stage: "waiting for its turn", advice };
+    if (what === undefined) return undefined;
+    return { ...refuseAfterOtherFailure(what), stage: "waiting for its turn" };
 }

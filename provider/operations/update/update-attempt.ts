@@ -5,6 +5,7 @@
  * once. For example, the first attempt for w1 finds that k0s must restart, and only returns a queue. The caller
  * (rolling-update.ts) waits in that queue for w1's "turn", then tries again with `attempt.hasTurn` set.
  */
+import { formatMessage } from "../../basics/message";
 import { ConnectionError, reasonOf } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { previousSettingsIfChanged } from "../../decide/tasks/changes";
@@ -105,7 +106,9 @@ type AttemptOutcome = (Exclude<RepairResult, { kind: "renamed" }> & Pick<JoinRes
  */
 function skipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs, cause: unknown): undefined {
     if (!changesOnlyStateInputs(olds, news)) throw cause;
-    logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
+    logOf(news).warn(
+        formatMessage({ what: "the node could not be checked; only its inputs are stored", evidence: reasonOf(cause) }),
+    );
 }
 
 /** The `drift` entry for an attempt that fails after changing the host. Any entry makes the next `up` update the node. */

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { Deadline } from "../../basics/deadline";
 import { checkOrWarn } from "../../basics/best-effort";
 import { keepApiServerFault } from "../../decide/health/api-server";
@@ -66,7 +67,10 @@ async function publishStoredInputs(run: Run, olds: NodeOutputs, inputs: NodeInpu
         });
     } catch (error) {
         logOf(inputs).warn(
-            `the inputs are stored, but the removal of a worker may still see the old ones: ${reasonOf(error)}`,
+            formatMessage({
+                what: "the inputs are stored, but the removal of a worker may still see the old ones",
+                evidence: reasonOf(error),
+            }),
         );
     }
 }

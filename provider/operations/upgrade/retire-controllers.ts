@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { RefusedError } from "../../basics/errors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
@@ -61,7 +62,12 @@ async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[
             await runDelete(run, old, { isEarly: true });
         } catch (error) {
             if (!(error instanceof RefusedError)) throw error;
-            log.warn(`${old.host} cannot be removed before the workers: ${error.details.what}`);
+            log.warn(
+                formatMessage({
+                    what: `${old.host} cannot be removed before the workers`,
+                    evidence: error.details.what,
+                }),
+            );
             return;
         }
     }

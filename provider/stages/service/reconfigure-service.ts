@@ -75,7 +75,7 @@ export const rewriteDynamicConfig = loggedStage(
  * then leave the host without a service.
  */
 export const rewriteService = loggedStage(
-    "reinstalling k0s",
+    "updating the service file",
     COMMAND_SECONDS,
     async (operation: HostOperation, { unit }: ReconfigurePlan, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
