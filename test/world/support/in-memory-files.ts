@@ -6,7 +6,7 @@ const IN_MEMORY = [
     /^scenes\/e2e\/(aliases|controllers-in-state)/,
     /\/(adoption|adopting-guide|advice|combined-\w+|components|dead-machines|declared-cluster|drift)\.e2e\./,
     /\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)\.e2e\./,
-    /\/(printed-programs|readme|rebuild|reinstall|removal|resource-options)\.e2e\./,
+    /\/(printed-programs|readme|rebuild|reinstall|removal|resource-options|transcripts)\.e2e\./,
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|states\/|interrupted\/(killed(?!.*\.e2e\.)|another-between|others-at-work|power-cut))/,
     /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|health\/)/,

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "mocha";
+import { root } from "../../world/support/root";
+import { BROKEN_LINE, TRANSCRIPTS } from "./files";
+
+const FIRST_LINE_LIMIT = 160;
+
+/** The names that only this project's source and design notes explain. */
+const PRIVATE_TERMS =
+    /\b(scenario \d+|safety\.md \d+|rule \d+|matrix|cascade|bag|reconcile round|undefined)\b|\[object /i;
+
+const lines = readdirSync(join(root, TRANSCRIPTS))
+    .filter((file) => file.endsWith(".txt"))
+    .flatMap((file) => readFileSync(join(root, TRANSCRIPTS, file), "utf8").split("\n"));
+
+describe("the transcripts", () => {
+    it("have no warning or error whose first line exceeds 160 characters", () => {
+        const firstLines = lines.flatMap((line) => /^ {4}(?:warning|error): (.*)/.exec(line)?.[1] ?? []);
+        assert.ok(firstLines.length > 20, `only ${firstLines.length} warnings and errors were found`);
+        const tooLong = firstLines.filter((line) => line.replace(BROKEN_LINE, "").length > FIRST_LINE_LIMIT);
+        assert.deepEqual(tooLong, []);
+    });
+
+    it("have no first line that fits only because it was broken", () => {
+        assert.deepEqual(
+            lines.filter((line) => line.endsWith(BROKEN_LINE)),
+            [],
+        );
+    });
+
+    it("use no private term", () => {
+        assert.deepEqual(
+            lines.filter((line) => PRIVATE_TERMS.test(line)),
+            [],
+        );
+    });
+});
