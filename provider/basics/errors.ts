@@ -174,9 +174,11 @@ export class TunnelError extends ConnectionError {}
 const TUNNEL_ADVICE =
     'Set `connection.tunnel: "command"` on every node, also in `cluster.connection` if you set that, to connect through a command on the host instead (CLI: `--tunnel command`).';
 
-const ALLOW_FORWARDING_ADVICE =
-    "To allow forwarding, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and `PermitOpen any` for this user in sshd_config and its included files, and reload sshd. " +
-    "The key in authorized_keys must not have `restrict`, `no-port-forwarding` or `permitopen`.";
+const ALLOW_FORWARDING_ADVICE = adviceText([
+    "To allow forwarding, set `DisableForwarding no`, `AllowTcpForwarding yes` (or `local`) and " +
+        "`PermitOpen any` for this user in sshd_config and its included files, and reload sshd.",
+    "The key in authorized_keys must not have `restrict`, `no-port-forwarding` or `permitopen`.",
+]);
 
 export const BASTION_FORWARDING_ADVICE: Advice = [
     "A bastion host needs port forwarding, even with `connection.tunnel`.",

@@ -6,7 +6,7 @@ import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
 /** A stage name. The "helper" is the existing controller through which an operation accesses the cluster. */
-export const FIND_HELPER_STAGE = "finding a helper controller";
+export const FIND_HELPER_STAGE = "finding a usable controller";
 
 /** Milliseconds between comparisons of the member lists, which differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];

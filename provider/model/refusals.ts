@@ -1,7 +1,7 @@
 /**
  * Errors and advice that previews and operations share. They are here so that a preview need not load the operations.
  */
-import { type Advice, RefusedError } from "../basics/errors";
+import { type Advice, adviceText, RefusedError } from "../basics/errors";
 import type { Topic } from "../basics/topics";
 import type { Role } from "./inputs";
 
@@ -25,7 +25,7 @@ export function otherClusterError(
         stage: "planning the update",
         host,
         what: `\`cluster\` now names the cluster ${requestedClusterId}, but the node belongs to ${clusterId}, and an update cannot move it`,
-        advice: `The node was not changed. Revert \`cluster\`. To move the node, ${moveAdvice}.`,
+        advice: adviceText(["The node was not changed.", "Revert `cluster`.", `To move the node, ${moveAdvice}.`]),
         topic: "other-cluster",
     });
 }
@@ -34,9 +34,11 @@ export function otherClusterError(
 export const KEEP_KEYS_ADVICE =
     'Keep each host under its previous key, or set `adopt: "takeOver"` for one `pulumi up` to move the running nodes.';
 
-export const MKE_RESTORE_WARNING =
-    "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
-    "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";
+export const MKE_RESTORE_WARNING = adviceText([
+    "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster.",
+    "MKE's add-ons and its etcd maintenance service are not checked.",
+    "Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other.",
+]);
 
 export function notReplacedError(
     host: string,

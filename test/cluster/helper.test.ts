@@ -429,7 +429,7 @@ describe("finding a helper controller", () => {
                 connect(machines, { ...more, ...omitUndefined({ targetAsHelper }) }),
                 (error: Error) => {
                     assert.ok(error instanceof RefusedError);
-                    assert.match(error.message, /^finding a helper controller on 10\.0\.0\.2: .*no cluster behind/);
+                    assert.match(error.message, /^finding a usable controller on 10\.0\.0\.2: .*no cluster behind/);
                     assert.match(
                         error.message,
                         /The first controller must exist: .*k0sctl or mkectl.*first-controller\.md/,

@@ -212,7 +212,7 @@ describe("the shared connection to a controller", () => {
             const one = new FakeControlPlane(adminConf);
             await prepare(one);
             await assert.rejects(one.connect({ expectedCluster: one.pins }), {
-                message: /^finding a helper controller: /,
+                message: /^finding a usable controller: /,
             });
             await until(() => one.counts.closed === 6);
         });

@@ -45,7 +45,7 @@ describe("the end of a cluster, on a simulated one", function () {
             await TestCluster.remove("c1", { id, outs });
             for (const other of [{ onLastController: "fail" }, { machineId: "another" }])
                 await assert.rejects(TestCluster.remove("c1", { id, outs: { ...outs, ...other } }), {
-                    message: /finding a helper/,
+                    message: /finding a usable controller/,
                 });
         });
     }

@@ -97,5 +97,5 @@ export function otherMachineError(stage: string, host: string, actual: string, e
 }
 
 function describeMarker(token: string): string {
-    return token === "" ? "without a pulumi-mke marker" : `with the marker of token ${token}`;
+    return token === "" ? "that no resource owns" : `with the ownership ID ${token}`;
 }

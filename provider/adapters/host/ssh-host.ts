@@ -109,7 +109,7 @@ class SshHost extends UnboundSshHost implements Host {
             FILES: [RESTORE_POINT_PATH, LOADED_KEY_FILE_PATH, SAVED_DROP_INS_PATH, MARKER_PATH].join("\n"),
             EMPTY_DIRECTORY: MARKER_PATH.slice(0, MARKER_PATH.lastIndexOf("/")),
         };
-        const remove = () => this.runScript("remove-files", values, "removing the marker", deadline);
+        const remove = () => this.runScript("remove-files", values, `removing ${MARKER_PATH}`, deadline);
         // The empty token makes the guard expect a host without a marker.
         await this.guard.withTokenChange("", remove);
     }

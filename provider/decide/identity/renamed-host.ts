@@ -33,11 +33,11 @@ export function describeHostRename(newName: string, nodeName: string): string {
 
 export function hostRenameAdvice(host: Pick<HostFacts, "units">, nodeName: string): string {
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
-    return (
-        `Rename the machine back to ${nodeName} (run \`hostnamectl set-hostname ${nodeName}\`, then ` +
-        `\`systemctl restart ${service}\` on it), or change \`triggers\`, which resets the host and rejoins it ` +
-        "under the new name."
-    );
+    return adviceText([
+        `Rename the machine back to ${nodeName}: run \`hostnamectl set-hostname ${nodeName}\`, then \`systemctl ` +
+            `restart ${service}\` on it.`,
+        "Or change `triggers`, which resets the host and rejoins it under the new name.",
+    ]);
 }
 
 /** Refuses to restart k0s on a renamed host. Until that restart, the kubelet keeps working under its old name. */

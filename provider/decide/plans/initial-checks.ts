@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
@@ -32,7 +33,7 @@ export interface InitialCheckFacts extends Pick<
 export function refuseUnhealthyCluster(facts: HealthFacts, baseExemptions: HealthExemptions): Refusal | undefined {
     const persistentProblems = findPersistentProblems(facts, baseExemptions);
     if (persistentProblems.length === 0) return undefined;
-    const advice = collectAdvice(persistentProblems).join(" ") || undefined;
+    const advice = adviceText(collectAdvice(persistentProblems)) || undefined;
     return {
         ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], firstRunbookTopic(persistentProblems)),
         ...omitUndefined({ advice }),

@@ -1,4 +1,4 @@
-import { type Diagnosis, type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { adviceText, type Diagnosis, type ErrorDetails, nothingChangedNote, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
@@ -54,9 +54,11 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
  * Advice for a controller that must be removed after other nodes. Pulumi starts deletes in arbitrary order and at most
  * `--parallel` at once, so those nodes may be queued behind the controller that is waiting for them.
  */
-export const DELETE_ORDER_ADVICE =
+export const DELETE_ORDER_ADVICE = adviceText([
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
-    "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
+        "`--parallel` if you set it.",
+    "Nodes that depend on this resource (`dependsOn`) are always removed first.",
+]);
 
 export function toRefusedError(refusal: Refusal, host: string | undefined): RefusedError {
     const {

@@ -13,6 +13,8 @@
  * A declared node's `progress` is "declared" until Pulumi calls `check` for it. It is then "pending" until the node is
  * known to be in the cluster, and "joined" afterwards.
  */
+import { adviceToPaste } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/program/cascade";
@@ -123,15 +125,21 @@ function refuseListedHost({ node, declaredNodes, successor, isDeletedFirst }: No
     const alias = JSON.stringify(buildNodeUrn(node.owner, nodeKindOf(node.role)));
     // If the other resource has already joined, both are in the state, so an alias cannot link them.
     const reclaimAdvice = "That resource had the node before: run `pulumi up --refresh` to give it back. ";
-    const renameAdvice =
-        `If the resource was renamed, give it the option \`aliases: [${alias}]\`, or give its component an alias. ` +
-        'To move the running node to that resource, set `adopt: "takeOver"` there. ';
+    const renameAdvice = adviceText([
+        adviceToPaste(
+            "If the resource was renamed, give its component an alias, or give the resource the option:",
+            `aliases: [${alias}]`,
+        ),
+        'To move the running node to that resource, set `adopt: "takeOver"` there.',
+    ]);
     const transferAdvice = otherResource.progress === "joined" ? reclaimAdvice : renameAdvice;
     const isSameKind = otherResource.kind === nodeKindOf(node.role);
     return refuseDelete(
         `the program still lists this host, as the ${otherResource.kind} ${quoteResourceName(otherResource)}`,
-        (isSameKind ? transferAdvice : "") +
+        adviceText([
+            isSameKind ? transferAdvice : undefined,
             "To erase the host and reuse it, remove it from the program for one `pulumi up`, then add it again.",
+        ]),
     );
 }
 
@@ -196,7 +204,7 @@ function refuseWithoutSuccessor(
         : "Fix that failure and run `pulumi up` again.";
     return refuseDelete(
         `it stays in the cluster, because ${names} did not join`,
-        `${fixAdvice} To remove this node without a successor, delete ${names} from the program.`,
+        adviceText([fixAdvice, `To remove this node without a successor, delete ${names} from the program.`]),
     );
 }
 
@@ -258,7 +266,11 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
         : 'its `onDestroy` is not "reset"';
     const refusal = refuseDelete(
         `the program drops every controller, but the last one could not be removed, because ${reason}`,
-        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
+        adviceText([
+            "Put the controllers back into the program.",
+            "To destroy the cluster, remove its workers first.",
+            DESTROY_CLUSTER_ADVICE,
+        ]),
     );
     return allowForTerminations(refusal, remainingNodes, cluster);
 }
@@ -286,7 +298,10 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
     if (foreignNames.length === 0) return undefined;
     const refusal = refuseDelete(
         `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,
-        "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
+        adviceText([
+            "Remove those nodes first, for example by destroying their stack.",
+            "To keep the cluster and remove only some controllers, target one per run.",
+        ]),
     );
     return allowForTerminations(refusal, foreignNames, cluster);
 }
@@ -307,8 +322,10 @@ function refuseDelete(what: string, advice: string): Refusal {
     return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
 }
 
-const STORED_LIMIT_ADVICE =
-    "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
+const STORED_LIMIT_ADVICE = adviceText([
+    "To change the limit, store it with a separate `pulumi up`.",
+    "To destroy these machines, first delete their hosts from the program.",
+]);
 
 /**
  * Refuses a cascading delete that would leave too few nodes (safety.md 32). Before Pulumi replaces a VM with
@@ -338,7 +355,7 @@ function refuseTooManyReplacements(
     const what = describeShortfall(nodeKindOf(role), remainingNodes.length, minimum);
     return {
         ...refuse(what, [], "replacement-refused"),
-        advice: `${ONE_MACHINE_PER_RUN_ADVICE} ${STORED_LIMIT_ADVICE}`,
+        advice: adviceText([ONE_MACHINE_PER_RUN_ADVICE, STORED_LIMIT_ADVICE]),
         failsWithoutWaiting: true,
     };
 }

@@ -1,3 +1,4 @@
+import { adviceText } from "../../basics/errors";
 import { ETCD_QUOTA, lowersQuotaTooFar, sufficientQuotaFor } from "../../model/settings/etcd-quota";
 import { isBelowAny } from "../../model/settings/table";
 import type { SettingSources } from "../../model/settings/values";
@@ -15,6 +16,9 @@ export function requireRoomInEtcd(operation: HostOperation, before: SettingSourc
     if (!lowersQuotaTooFar(before, { k0sConfig, environment: inputs.environment }, size)) return;
     const what = `etcd's new quota leaves too little room for its database of ${Math.ceil(size / 2 ** 20)} MiB, and a full etcd rejects all writes`;
     throw settingsRefusal(operation, what, {
-        advice: `Set ${ETCD_QUOTA} in \`k0sConfig\` to "${sufficientQuotaFor(size)}" or more, or first shrink the database with \`npx --no-install pulumi-mke defrag\`.`,
+        advice: adviceText([
+            `Set ${ETCD_QUOTA} in \`k0sConfig\` to "${sufficientQuotaFor(size)}" or more.`,
+            "Or first shrink the database with `npx --no-install pulumi-mke defrag`.",
+        ]),
     });
 }

@@ -32,9 +32,12 @@ export const verifyEtcdCluster = stage(
                 throw new RefusedError({
                     stage: "verifying the etcd cluster",
                     host: target.address,
-                    what:
-                        `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}, but ` +
-                        `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
+                    what: "its etcd is not the member that the cluster lists at its address",
+                    output: [
+                        `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}`,
+                        `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ` +
+                            `${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
+                    ].join("\n"),
                     topic: "second-cluster",
                 });
             }

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { listBundleImages } from "../../adapters/local/bundle-images";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
@@ -34,9 +35,10 @@ export const checkRunningImages = onlyIf(
             const bundles = await Promise.all(Object.values(imageBundlesOf(inputs)).map(listBundleImages));
             if (!lacksKubeProxy(bundles, runningVersion)) return;
 
-            const problem =
-                `the cluster pulls no images, and this controller needs those of k0s ${from} until the leader is upgraded, ` +
-                "but that version's kube-proxy was not found in its bundles";
+            const problem = formatMessage({
+                what: `the kube-proxy image of k0s ${from} was not found in this controller's bundles`,
+                evidence: `the cluster pulls no images, and this controller needs those of k0s ${from} until the leader is upgraded`,
+            });
             if (!shouldWaitForPods(operation)) return withWarning(problem);
             throw new RefusedError({
                 stage: STAGE,

@@ -152,11 +152,11 @@ describe("the guard of an operation", () => {
         );
         assert.throws(
             found("another-machine\tm1\tt2\n"),
-            /a machine with the marker of token t2; .* one with the marker of token t1/,
+            /a machine with the ownership ID t2[^]* one with the ownership ID t1/,
         );
         assert.throws(
             found("another-machine\tm1\t\n"),
-            /a machine without a pulumi-mke marker; .* one with the marker of token t1/,
+            /a machine that no resource owns[^]* one with the ownership ID t1/,
         );
         assert.doesNotThrow(found("the program's own 86"));
     });

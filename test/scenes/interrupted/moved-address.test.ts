@@ -45,7 +45,7 @@ describe("an address that leads to another machine while an operation runs", fun
             whose: "a copy that has host key and machine id",
             make: makeForeignWorker,
             like: (other, node) => Object.assign(other, { hostKey: node.hostKey, machineId: node.machineId }),
-            error: /a different machine is at this address: a machine without a pulumi-mke marker; .* the marker of token /,
+            error: /a different machine is at this address: a machine that no resource owns[^]* the ownership ID /,
         },
     ];
     for (const { whose, make, like, error } of others) {
