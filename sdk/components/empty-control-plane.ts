@@ -20,7 +20,10 @@ export function requireListedControllers(name: string, controllers: unknown): vo
     if (controllers !== undefined && !(Array.isArray(controllers) && controllers.length === 0)) return;
     throw new ProgramError({
         what: `\`hosts\` of ${JSON.stringify(name)} is empty, which would remove every controller`,
-        advice: `List the hosts, or name the cluster's other controllers in \`cluster.controllers\`. ${DESTROY_CLUSTER_ADVICE}`,
+        advice: [
+            "List the hosts, or name the cluster's other controllers in `cluster.controllers`.",
+            DESTROY_CLUSTER_ADVICE,
+        ],
         topic: "still-declared",
     });
 }

@@ -18,7 +18,7 @@ const details = { stage: "starting k0s", host: "10.0.0.3", what: "failed" };
 
 describe("the general next step of an error", () => {
     const cases = [
-        [new ConnectionError(details), /\nRun the command again\..* 10\.0\.0\.3 is reachable/],
+        [new ConnectionError(details), /\nRun the command again\.\n.* 10\.0\.0\.3 is reachable/],
         [new TimeoutError({ ...details, host: undefined }), /each controller is reachable/],
         [new CommandError(details), /\nFix the cause on 10\.0\.0\.3/],
         [new ApiError(details), /\nFix what the response reports/],

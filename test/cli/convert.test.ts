@@ -260,7 +260,7 @@ describe("converting a file", () => {
             writeFileSync(folder.file("hosts.yaml"), `controllers: [${entry}]`);
             return (await pulumiMke(["convert", folder.file("hosts.yaml"), ...flags])).stderr;
         };
-        assert.match(await stderrOf("192.0.2.1"), /^warning: resources are named by position.*--names address/);
+        assert.match(await stderrOf("192.0.2.1"), /^warning: resources are named by position[^]*--names address/);
         for (const names of ["address", "position"]) assert.equal(await stderrOf("192.0.2.1", "--names", names), "");
         assert.equal(await stderrOf("{ host: 192.0.2.1, name: first }"), "");
     });

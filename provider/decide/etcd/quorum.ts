@@ -47,7 +47,7 @@ export const REMOVE_BEFORE_JOIN_ADVICE =
     "To replace a controller that responds but cannot be repaired, first remove it in a run that adds no controller.";
 const RECOVER_QUORUM_ADVICE =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
-    `${START_REQUIRES_DATA_WARNING} ${RESTORE_ADVICE}`;
+    `${START_REQUIRES_DATA_WARNING}\n${RESTORE_ADVICE}`;
 /** Advice for the last controller, whose removal destroys the cluster. */
 export const LAST_CONTROLLER_ADVICE = adviceText([
     'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane ' +

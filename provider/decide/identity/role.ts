@@ -33,10 +33,10 @@ function roleMismatchAdvice(declaredRole: Role, { units, status }: HostFacts): s
     if (actualRole === "single")
         return "A single-node installation (`k0s controller --single`) cannot be part of a multi-node cluster.";
     if (actualRole === "worker")
-        return `The host is a worker: use MkeWorkerNode for it. ${roleChangeAdvice("worker", "controller")}`;
+        return `The host is a worker: use MkeWorkerNode for it.\n${roleChangeAdvice("worker", "controller")}`;
     const role = `role: ${JSON.stringify(actualRole)}`;
     if (declaredRole !== "worker") return `The host is a controller: use ${role} for it.`;
-    return `The host is a controller: use MkeControllerNode with ${role} for it. ${roleChangeAdvice("controller", "worker")}`;
+    return `The host is a controller: use MkeControllerNode with ${role} for it.\n${roleChangeAdvice("controller", "worker")}`;
 }
 
 /** Pulumi creates before it deletes, so one run cannot hand a host from one resource to another. */

@@ -1,6 +1,7 @@
 /**
  * Predicts, before a cluster is bootstrapped, whether any of its other nodes would be unable to join (safety.md 27).
  */
+import { adviceText } from "../../basics/errors";
 import { isSameMachine, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
@@ -99,7 +100,7 @@ export function refuseFutureJoins(refusals: JoinRefusals): Refusal | undefined {
     const evidence = refusals.map(([host, { what, evidence: details }]) => `${host}: ${[what, ...details].join(": ")}`);
     return {
         ...refuse("cannot bootstrap: not all hosts could join the new cluster", evidence),
-        advice: [...new Set(refusals.flatMap(([, { advice }]) => advice ?? []))].join(" "),
+        advice: adviceText([...new Set(refusals.flatMap(([, { advice }]) => advice ?? []))]),
     };
 }
 

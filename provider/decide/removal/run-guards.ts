@@ -88,7 +88,7 @@ export function refuseDestroyingCluster(context: NodeDeleteContext): Refusal | u
         : "Put its host back into the program.";
     return refuseDelete(
         `it is the last controller, so removing it would destroy the cluster, but ${reason}`,
-        `${keepClusterAdvice} ${DESTROY_CLUSTER_ADVICE}`,
+        adviceText([keepClusterAdvice, DESTROY_CLUSTER_ADVICE]),
     );
 }
 

@@ -40,7 +40,7 @@ describe("warnings about a node", () => {
 
     it("report certificates from 30 days before their expiry", () => {
         assert.equal(inDays(31), "");
-        assert.match(inDays(30), /expire on 2030-03-31.*restart k0s/);
+        assert.match(inDays(30), /expire on 2030-03-31\n[^]*restart k0s/);
         assert.match(inDays(-1), /expired on 2030-02-28/);
     });
 
@@ -48,7 +48,7 @@ describe("warnings about a node", () => {
         const at = (size: number, alarms: string[] = []): string[] =>
             certificateAndEtcdWarnings({}, { alarms, etcdSpace: { size, quota: 1000 }, now });
         assert.deepEqual([at(799).length, at(800).length], [0, 1]);
-        assert.match(at(1001, ["NOSPACE on 1"]).join("\n"), /^etcd has exceeded[^\n]*$/);
+        assert.match(at(1001, ["NOSPACE on 1"]).join("\n"), /^etcd has exceeded.*\nDefragment it.*$/);
     });
 
     it("report a full etcd once, also for an unreachable host", () => {

@@ -11,7 +11,7 @@ describe("the network of a joining controller's etcd", () => {
         const [note, ...more] = notes(["10.0.0.12", "10.0.1.12"], "10.0.0.12", ["10.0.1.11", "10.0.1.13"]);
         assert.match(
             note ?? "",
-            /will be 10\.0\.0\.12, on a different network .*10\.0\.1\.11.*has 10\.0\.1\.12: set privateAddress/,
+            /will be 10\.0\.0\.12, on a different network .*\n.*10\.0\.1\.11.*\n.*has 10\.0\.1\.12\nSet `privateAddress`/,
         );
         assert.deepEqual(more, []);
         assert.equal(notes(["fd00:a::12", "fd00:b::12"], "fd00:a::12", ["fd00:b:0:0:1::11"]).length, 1);
@@ -25,6 +25,6 @@ describe("the network of a joining controller's etcd", () => {
 
     it("is reported if the helper's API server and etcd use different networks", () => {
         const [note] = notes(["10.0.0.12"], "10.0.0.12", ["10.0.1.11"], { api: "10.0.0.11", peer: "10.0.1.11" });
-        assert.match(note ?? "", /share the address 10\.0\.0\.12, .*\(10\.0\.0\.11 and 10\.0\.1\.11\)/);
+        assert.match(note ?? "", /share the address 10\.0\.0\.12\n.*\(10\.0\.0\.11 and 10\.0\.1\.11\)/);
     });
 });

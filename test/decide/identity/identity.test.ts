@@ -118,7 +118,10 @@ describe("ownership", () => {
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /aliases: \[\{ name: "w1" \}\]/);
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /parent: pulumi\.rootStackResource/);
         const inPool = adviceAgainst("organization/project/dev/acme:index:Pool::w1") ?? "";
-        assert.match(inPool, /resource "w1" of this stack.*\{ name: "w1", parent \}.*\(acme:index:Pool\)/);
+        assert.match(
+            inPool,
+            /resource "w1" of this stack.*\n.*\(acme:index:Pool\):\n {4}aliases: \[\{ name: "w1", parent \}\]/,
+        );
         for (const owner of ["organization/project/prod/w1", "organization/other/dev/w1"]) {
             assert.match(adviceAgainst(owner) ?? "", /^To move the node to this stack.*\n.*`adopt: "takeOver"`/);
         }
