@@ -19,6 +19,11 @@ export function shortList(items: readonly string[], maxItems = ITEMS_SHOWN, sepa
     return [...items.slice(0, maxItems), ...(omittedCount > 0 ? [`${omittedCount} more`] : [])].join(separator);
 }
 
+/** The same with one item on each line, for the evidence of a message. */
+export function shortLines(items: readonly string[]): string {
+    return shortList(items, ITEMS_SHOWN, "\n");
+}
+
 export function formatMiB(bytes: number): string {
     return `${(bytes / 1024 / 1024).toFixed(1)} MiB`;
 }

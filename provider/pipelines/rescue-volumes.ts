@@ -4,6 +4,7 @@
  *
  * copy → stop the containers → delete their pods → copy the changes and verify → switch the volumes → the pods start
  */
+import { formatMessage } from "../basics/message";
 import { isCancelled } from "../basics/cancel-scope";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { settleEffects } from "../effects";
@@ -32,7 +33,12 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         await operation.heldLock.assertHeld();
         await settleEffects(operation, "rescue-failed");
         if (policy.protection === "none" && !isCancelled()) {
-            operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
+            operation.log.warn(
+                formatMessage({
+                    what: "the removal strands the volumes that have not moved",
+                    evidence: reasonOf(error),
+                }),
+            );
             return;
         }
         // The revert of a replacement is a create, which adopts only a running node.
@@ -71,6 +77,11 @@ async function moveAll(operation: HostOperation, node: NodeObject, conditions: D
 async function awaitPods(operation: HostOperation, move: MoveRecord): Promise<void> {
     await awaitMovedPods(operation, move).catch((error: unknown) => {
         if (!(error instanceof TimeoutError)) throw error;
-        operation.log.warn(`the data is on ${move.target}, but its pod has not started: ${reasonOf(error)}`);
+        operation.log.warn(
+            formatMessage({
+                what: `the data is on ${move.target}, but its pod has not started`,
+                evidence: reasonOf(error),
+            }),
+        );
     });
 }

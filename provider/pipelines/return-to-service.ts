@@ -2,6 +2,7 @@
  * Puts a node back into service by running `hooks.afterStart` and settling its effects. Used at the end of an update, after a
  * failed drain or removal, and when a node with an interrupted change is adopted or that change is reverted.
  */
+import { formatMessage } from "../basics/message";
 import { MkeError, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/health/readiness";
 import { settleEffects } from "../effects";
@@ -72,7 +73,9 @@ export async function returnToServiceOnError(
             : "stays cordoned, because another client cordoned it";
         return reported.withAddedAdvice({ effect: `Node ${nodeName} ${cordonStatus}.` });
     } catch (recoveryError) {
-        log.warn(`${nodeName} could not be returned to service: ${reasonOf(recoveryError)}`);
+        log.warn(
+            formatMessage({ what: `${nodeName} could not be returned to service`, evidence: reasonOf(recoveryError) }),
+        );
         return error.withAddedAdvice({ effect: `${nodeName} may still be cordoned or out of its load balancer.` });
     }
 }

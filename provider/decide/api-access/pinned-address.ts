@@ -2,6 +2,7 @@
  * Finds the settings that point API clients at one specific controller's address. Values may be secret, so only their
  * keys are reported.
  */
+import { formatMessage } from "../../basics/message";
 import { isIPv6 } from "node:net";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { objectOrEmpty, isObject } from "../../model/raw-object";
@@ -57,8 +58,9 @@ export function containsAddress(text: string, address: string): boolean {
 
 export function pinnedAddressWarning(host: string, usages: readonly string[]): string | undefined {
     if (usages.length === 0) return undefined;
-    return (
-        `the address of ${host} is still used by ${usages.join(", ")}. Those clients fail once this controller is removed, unless ` +
-        "another takes its address. Point them at a load balancer, or at a controller that stays."
-    );
+    return formatMessage({
+        what: `the address of ${host} is still used by clients that fail once this controller is removed, unless another takes its address`,
+        evidence: usages,
+        advice: "Point them at a load balancer, or at a controller that stays.",
+    });
 }

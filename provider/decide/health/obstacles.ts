@@ -45,7 +45,7 @@ export function findObstacles(
         return {
             nodes,
             tolerated: obstacle.tolerated - (obstacle.nodes.length - nodes.length),
-            refusal: { ...refusal, advice: advice.join(" ") },
+            refusal: { ...refusal, advice: advice.join("\n") },
         };
     });
 }

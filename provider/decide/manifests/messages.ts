@@ -1,8 +1,9 @@
 /** What a run tells the user about a stack. */
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { documentPath } from "../../basics/docs-path";
 import type { ErrorDetails } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { shortList } from "../../basics/text";
+import { shortLines, shortList } from "../../basics/text";
 import { formatObject, holdsData, type ObjectId } from "../../model/machine/manifest-files";
 import { type Fate, objectsOfManifest } from "./entries";
 import { findLostInElection, type PlannedStack } from "./plan-handover";
@@ -20,15 +21,22 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     const topic = "configuration-files";
     const moved = stacks.flatMap(({ plan }) => plan.moved);
     if (moved.length > 0)
-        return { what: `k0s would delete ${describeObjects(moved)} in a move`, advice: describeSafeMove(moved), topic };
+        return {
+            what: "k0s would delete objects that move to another stack",
+            output: describeObjects(moved),
+            advice: describeSafeMove(moved),
+            topic,
+        };
     const refused = stacks.find(({ facts, plan }) => mustRefuse(facts, plan));
     if (refused === undefined) return undefined;
     const { facts, plan } = refused;
     return {
-        what: `k0s would delete ${describeObjects(plan.lacking)}, which this controller's manifests in the stack ${facts.name} would lack`,
-        advice:
-            "Add those objects to a manifest of that stack in `files`. To keep an object without a manifest, " +
-            `run \`kubectl label <kind> <name> ${STACK_LABEL}-\`.`,
+        what: `k0s would delete objects that this controller's manifests in the stack ${facts.name} would lack`,
+        output: describeObjects(plan.lacking),
+        advice: [
+            "Add those objects to a manifest of that stack in `files`.",
+            adviceToPaste("To keep an object without a manifest, run:", `kubectl label <kind> <name> ${STACK_LABEL}-`),
+        ],
         topic,
     };
 }
@@ -37,14 +45,13 @@ function describeSafeMove(objects: readonly ObjectId[]): string {
     const commands = objects.map(({ group, kind, namespace, name }) => {
         const type = [kind.toLowerCase(), ...(group === "" ? [] : [group])].join(".");
         const words = ["kubectl", "label", ...(namespace === "" ? [] : ["-n", namespace]), type, name];
-        return `  ${words.map(shellQuoteIfNeeded).join(" ")} ${STACK_LABEL}-`;
+        return `${words.map(shellQuoteIfNeeded).join(" ")} ${STACK_LABEL}-`;
     });
     const reason = "k0s deletes an object when its old stack no longer has it, unless its label is removed.";
-    return [
-        `${reason} Leave each object where it was, or run these commands and then \`pulumi up\`:`,
-        ...commands,
-        "",
-    ].join("\n");
+    return adviceToPaste(
+        `${reason}\nLeave each object where it was, or run these commands and then \`pulumi up\`:`,
+        commands,
+    );
 }
 
 /** For each dropped entry: what k0s deletes with it, or why its file stays. */
@@ -66,16 +73,19 @@ export function describeDroppedEntries({ facts, evidence, plan }: PlannedStack):
 }
 
 export function describeRelease(name: string, reason: string): string {
-    return (
-        `${name} is released from \`files\`, and stays with its objects: ${reason}\n` +
-        "To delete those objects, delete the file on every controller."
-    );
+    return formatMessage({
+        what: `${name} is released from \`files\`, and stays with its objects`,
+        evidence: reason,
+        advice: "To delete those objects, delete the file on every controller.",
+    });
 }
 
 /** Names every object that holds data, however many there are. */
 export function describeDeletion(summary: string, objects: readonly ObjectId[]): string {
     const names = objects.filter(holdsData).map(formatObject);
-    return names.length === 0 ? summary : `${summary}\nThey include, with all that they contain: ${names.join(", ")}`;
+    return names.length === 0
+        ? summary
+        : formatMessage({ what: summary, evidence: `They include, with all that they contain: ${names.join(", ")}` });
 }
 
 export function describeIncompleteCopies(stack: PlannedStack): string[] {
@@ -118,8 +128,11 @@ export function describeDifferences(copies: readonly StackCopy[], names: readonl
         return `${name} ${lacking.length === 0 ? "has different content" : `is missing on ${lacking.join(" and ")}`}`;
     };
     return [
-        `the controllers' manifests differ, so k0s may delete objects after its next leader election: ${shortList(names.map(describe))}. ` +
-            `Give every controller the same files; see ${documentPath("configuration-sync.md")}#manifests`,
+        formatMessage({
+            what: "the controllers' manifests differ, so k0s may delete objects after its next leader election",
+            evidence: shortLines(names.map(describe)),
+            advice: `Give every controller the same files; see ${documentPath("configuration-sync.md")}#manifests`,
+        }),
     ];
 }
 

@@ -2,6 +2,7 @@
  * An MKE (Mirantis Kubernetes Engine) cluster lists its machines in `spec.hosts` of its MkeConfig custom resource. This
  * file computes the JSON Patch that keeps the list current when a node joins, leaves or changes its k0s flags.
  */
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
@@ -116,9 +117,14 @@ export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: 
     }
     const unmatched = inputs.isNew === true ? [] : listUnmatchedEntries(hosts, inputs);
     if (unmatched.length > 0) {
-        const reason =
-            `${inputs.host} was not added to MkeConfig, which may list it under another address: ${shortList(unmatched)}. ` +
-            `Set \`privateAddress: ${inputs.peerAddress ?? inputs.host}\` in its entry, or add an entry if it has none (${EDIT_COMMAND})`;
+        const reason = formatMessage({
+            what: `${inputs.host} was not added to MkeConfig, which may list it under another address`,
+            evidence: shortList(unmatched),
+            advice: adviceToPaste(
+                `Set \`privateAddress: ${inputs.peerAddress ?? inputs.host}\` in its entry, or add an entry if it has none:`,
+                EDIT_COMMAND,
+            ),
+        });
         return { kind: "nothing", reason, needsAttention: true };
     }
     const keyPath = keyPathFor(hosts ?? [], inputs);
@@ -143,9 +149,14 @@ export function planHostRemoval(
     if (matchingEntries.length === 0) {
         const unmatched = listUnmatchedEntries(hosts, { ...addresses, role });
         if (unmatched.length === 0) return NOT_LISTED;
-        const reason =
-            `no entry of MkeConfig matches ${addresses.host}, so none was removed. If one of these is that machine, ` +
-            `delete it (${EDIT_COMMAND}), or \`mkectl apply\` joins it again: ${shortList(unmatched)}`;
+        const reason = formatMessage({
+            what: `no entry of MkeConfig matches ${addresses.host}, so none was removed`,
+            evidence: shortList(unmatched),
+            advice: adviceToPaste(
+                "If one of these is that machine, delete it, or `mkectl apply` joins it again:",
+                EDIT_COMMAND,
+            ),
+        });
         return { kind: "nothing", reason, needsAttention: true };
     }
     const operations = matchingEntries

@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { isOlder } from "../../model/versions/k0s-version";
 import type { BackupSchedule, MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../model/mke";
 import { qualifiedName } from "../../model/drains/workloads";
@@ -50,10 +51,11 @@ export function describeBackupLoss(host: string, { path, isLeaderOnly }: BackupS
     const copies = isLeaderOnly
         ? "With `replication: LeaderOnly`, no other controller has them"
         : "Only controllers that existed at the time have copies";
-    return (
-        `MKE's scheduled backups on ${host}${path === undefined ? "" : `, in ${path},`} are LOST with its disk, and are not copied to new controllers. ` +
-        `${copies}: copy them elsewhere before the machine is deleted`
-    );
+    return formatMessage({
+        what: `MKE's scheduled backups on ${host}${path === undefined ? "" : `, in ${path},`} are LOST with its disk`,
+        evidence: `They are not copied to new controllers. ${copies}.`,
+        advice: "Copy them elsewhere before the machine is deleted.",
+    });
 }
 
 /** Describes each part of MKE that is still rolling out. Empty once its add-ons have scaled. */

@@ -1,4 +1,5 @@
 /** Keeps the Nodes that do not count, and their pods, from failing the trial of new settings or excusing a failure. */
+import { formatMessage } from "../../basics/message";
 import { shortList } from "../../basics/text";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { DaemonSet, SystemPod, SystemRollout } from "../../model/checks/system-pods";
@@ -58,7 +59,10 @@ export function forecastStalledRollout(changes: readonly SettingChange[], cluste
     const silent = unmanagedWorkers(cluster).filter((node) => !node.ready && !hasHeartbeat(node, cluster));
     if (silent.length === 0) return [];
     return [
-        `${shortList(names)} is rolled back if silent Nodes (${shortList(silent.map(({ name }) => name))}) pause the rollout of a DaemonSet: ` +
-            "if their machines are gone, run `kubectl delete node` first",
+        formatMessage({
+            what: `${shortList(names)} is rolled back if silent Nodes pause the rollout of a DaemonSet`,
+            evidence: `silent: ${shortList(silent.map(({ name }) => name))}`,
+            advice: "If their machines are gone, run `kubectl delete node` first.",
+        }),
     ];
 }

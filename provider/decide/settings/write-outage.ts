@@ -66,7 +66,7 @@ export function adviseOnChanges({ changes }: RestorePoint): string {
             `The update undid a manual change of ${repaired}: put the host's value into the program, or \`pulumi up\` will undo it again.`,
     ];
     return (
-        sentences.filter(Boolean).join(" ") ||
+        sentences.filter(Boolean).join("\n") ||
         "This update changed no setting, so the restart has loaded an earlier change: correct k0s.yaml or the files that it names on the host, and restart k0s."
     );
 }

@@ -1,4 +1,5 @@
 /** Words the settings that a new node lacks, with the inputs that declare them and the way to give them up. */
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { posix } from "node:path";
 import { formatCount } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
@@ -19,12 +20,25 @@ const LABELS_SHOWN = 12;
 
 /** For example "label edge (DaemonSet ingress selects it, …), flag --debug". */
 export function describeSettings(settings: readonly LackingSetting[]): string {
+    return listSettings(settings).join(", ");
+}
+
+function listSettings(settings: readonly LackingSetting[]): string[] {
     const shown = selectShown(settings);
     const omitted = settings.length - shown.length;
     return [
         ...shown.map(({ kind, name, neededBy }) => `${kind} ${name}${neededBy ? ` (${neededBy})` : ""}`),
         ...(omitted > 0 ? [`${formatCount(omitted, "more label")} (see \`kubectl get nodes --show-labels\`)`] : []),
-    ].join(", ");
+    ];
+}
+
+/** `subject` starts the summary, as in "its successor w2 lacks". `where` is that of `keepAdvice`. */
+export function lackingSettingsWarning(subject: string, settings: readonly LackingSetting[], where: string): string {
+    return formatMessage({
+        what: `${subject} what the program does not declare`,
+        evidence: listSettings(settings),
+        advice: keepAdvice(settings, where),
+    });
 }
 
 /** A sentence that ends with TypeScript to paste. `where` names the resources that need the inputs. */
@@ -39,7 +53,7 @@ export function keepAdvice(settings: readonly LackingSetting[], where: string): 
         ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
         `add to the inputs of ${where}`,
     ];
-    return `To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}: \`${inputs}\``;
+    return adviceToPaste(`To keep ${settings.length === 1 ? "it" : "them"}, ${steps.join(", and ")}:`, inputs);
 }
 
 /** How to give up a needed setting. `old.nodes` are the Nodes that leave, and `present` has the new node's settings. */

@@ -1,3 +1,4 @@
+import { adviceToPaste, formatMessage } from "../../basics/message";
 import { sha256Hex } from "../../basics/hash";
 import type { NodeObject } from "../../model/cluster";
 
@@ -39,15 +40,20 @@ function attachmentName(volume: string, nodeName: string): string | undefined {
  */
 export function describeStillAttached(nodeName: string, volumes: readonly AttachedVolume[]): string {
     const attachments = volumes.flatMap(({ attachment }) => attachment ?? []);
-    const remedies = [
-        ...(attachments.length > 0 ? [`run \`kubectl delete volumeattachment ${attachments.join(" ")}\``] : []),
-        ...(attachments.length < volumes.length
-            ? ["detach volumes without a VolumeAttachment in the storage system"]
-            : []),
-    ];
-    return (
-        `volumes are still attached to Node ${nodeName}: ${volumes.map(({ name }) => name).join(", ")}. ` +
-        "pulumi-mke does not force a detach, because the machine may still be writing. " +
-        `Once the machine is known to be powered off or reset, ${remedies.join(" and ")}.`
-    );
+    const condition = "Once the machine is known to be powered off or reset";
+    return formatMessage({
+        what: `volumes are still attached to Node ${nodeName}`,
+        evidence: [
+            volumes.map(({ name }) => name).join(", "),
+            "pulumi-mke does not force a detach, because the machine may still be writing.",
+        ],
+        advice: [
+            attachments.length > 0
+                ? adviceToPaste(`${condition}, run:`, `kubectl delete volumeattachment ${attachments.join(" ")}`)
+                : undefined,
+            attachments.length < volumes.length
+                ? `${condition}, detach volumes without a VolumeAttachment in the storage system.`
+                : undefined,
+        ],
+    });
 }

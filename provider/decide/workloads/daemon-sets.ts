@@ -1,4 +1,5 @@
 /** Finds the DaemonSets that lose their last Node in a run. No drain notices that, because their pods are not evicted. */
+import { formatMessage } from "../../basics/message";
 import type { DaemonSet } from "../../model/checks/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { shouldRunOnNode } from "../health/system-pods";
@@ -29,6 +30,10 @@ export function findHomeless(
 
 export function describeHomeless({ name, nodeSelectorTerms }: DaemonSet, nodeName: string): string {
     const keys = [...new Set(nodeSelectorTerms.flat().map(({ key }) => key))];
-    const selector = keys.length === 0 ? "" : ` It selects Nodes by ${keys.join(", ")}.`;
-    return `DaemonSet ${name} works on ${nodeName}, but fits no Node that stays.${selector} If it is still needed, change its node selector or tolerations`;
+    const selector = keys.length === 0 ? "" : `It selects Nodes by ${keys.join(", ")}.`;
+    return formatMessage({
+        what: `DaemonSet ${name} works on ${nodeName}, but fits no Node that stays`,
+        evidence: selector,
+        advice: "If it is still needed, change its node selector or tolerations.",
+    });
 }

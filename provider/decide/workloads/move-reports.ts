@@ -1,4 +1,5 @@
 /** What the user is told about a volume's move, before and after it. */
+import { formatMessage } from "../../basics/message";
 import { formatMiB, shortList } from "../../basics/text";
 import type { FinishedMove } from "../../model/drains/volume-moves";
 import {
@@ -18,7 +19,10 @@ const IF_NOT_UPDATED: Readonly<Record<VolumeManager, string>> = {
 export function describeManagedVolume({ name, manager }: PersistentVolume, target = "its new Node"): string[] {
     if (manager === undefined) return [];
     return [
-        `${manager} manages the PersistentVolume ${name}. After the move, change the node affinity in its manifest to ${target}, ${IF_NOT_UPDATED[manager]}`,
+        formatMessage({
+            what: `${manager} manages the PersistentVolume ${name}`,
+            advice: `After the move, change the node affinity in its manifest to ${target}, ${IF_NOT_UPDATED[manager]}.`,
+        }),
     ];
 }
 

@@ -115,6 +115,26 @@ const DATA_LOSSES: readonly LossKind[] = [
     "pod-with-data",
 ];
 
+const LOST_DATA = "data would be lost or become unreachable";
+
+/** The reasons for a refusal's first line, the gravest first. */
+const SUMMARIES: readonly (readonly [LossKind, string])[] = [
+    ["last-copy", "it may hold the last copy of a volume"],
+    ["volume", LOST_DATA],
+    ["unused-volume", LOST_DATA],
+    ["deleted-claim", LOST_DATA],
+    ["pod-with-data", LOST_DATA],
+    ["no-copy", "a volume has no usable copy elsewhere"],
+    ["unfinished-pod", "a pod has not finished"],
+    ["daemon-set", "a DaemonSet fails on the nodes that would take over"],
+    ["no-room", "the other nodes have no room for its pods"],
+];
+
+/** One clause that follows "because". The losses themselves are the evidence. */
+export function summarizeLosses(found: readonly Loss[]): string {
+    return SUMMARIES.find(([kind]) => found.some((loss) => loss.kind === kind))?.[1] ?? "workloads would lose pods";
+}
+
 export function stops(
     { protection, kind, isRescue = false, isTeardown = false }: Policy,
     loss: Pick<Loss, "kind"> & { readonly volume?: { readonly isLocal: boolean } },

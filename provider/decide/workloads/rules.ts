@@ -135,8 +135,8 @@ export function formatRule({ namespace, labels = {} }: RuleSubject, fields: stri
         ({ length }) => length > 0,
     );
     const selector = chosen?.map(([key, value]) => `${key}=${value}`).join();
-    if (selector !== undefined) return `\`{ namespace: "${namespace}", selector: "${selector}", ${fields} }\``;
+    if (selector !== undefined) return `{ namespace: "${namespace}", selector: "${selector}", ${fields} }`;
     return fields.includes('"move"')
-        ? `\`{ namespace: "${namespace}", ${fields} }\``
-        : `a label on the pod, and a rule for that label with \`${fields}\``;
+        ? `{ namespace: "${namespace}", ${fields} }`
+        : `{ namespace: "${namespace}", selector: "<a label that you add to the pod>", ${fields} }`;
 }

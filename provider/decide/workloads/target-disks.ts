@@ -1,4 +1,5 @@
 /** Decides whether a host's disks can hold the volumes that move there. */
+import { formatMessage } from "../../basics/message";
 import { formatCount, formatMiB } from "../../basics/text";
 import type { DirectoryFacts } from "../../model/drains/volume-moves";
 
@@ -26,7 +27,10 @@ export function findWrongDisk({ path, source, target }: Allocation): string | un
 export function describeMoveToRootDisk({ path, source, target }: Allocation, nodeName: string): string[] {
     if (source.mountPoint === "/" || target.mountPoint !== "/") return [];
     return [
-        `${path} moves to the root file system of ${nodeName}. The old host has a disk at ${source.mountPoint}; mounting one there later would hide the data`,
+        formatMessage({
+            what: `${path} moves to the root file system of ${nodeName}`,
+            evidence: `The old host has a disk at ${source.mountPoint}; mounting one there later would hide the data.`,
+        }),
     ];
 }
 

@@ -1,4 +1,5 @@
 /** What the checks for a pinned address and for a virtual IP share. */
+import { formatMessage } from "../../basics/message";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, RefusedError } from "../../basics/errors";
 import { remainingMemberIds } from "../../decide/api-access/external-address";
@@ -36,7 +37,13 @@ export const requireRoute = stage(
             const loss = await find();
             if (loss === undefined) return { done: false };
             if (isDryRun === true) {
-                log.warn(`the removal is refused unless this changes first: ${loss.what}. ${loss.advice}`);
+                log.warn(
+                    formatMessage({
+                        what: "the removal is refused unless this changes first",
+                        evidence: loss.what,
+                        advice: loss.advice,
+                    }),
+                );
                 return { done: true };
             }
             if (!settling.expired) return { pendingReason: loss.what };

@@ -13,6 +13,7 @@
  * - "unknown": the certificate belongs to no controller, as with TLS termination.
  * - "dead": no TLS handshake succeeds.
  */
+import { formatMessage } from "../../basics/message";
 import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { throwIfCancelled } from "../../basics/cancel-scope";
@@ -66,11 +67,15 @@ const COVERAGE_PROBLEMS: Record<Exclude<Coverage, "covered" | "elsewhere">, stri
 };
 
 const REGISTER_ADVICE =
-    "Register the other controllers with the load balancer and check their health there, then run the command again. " +
+    "Register the other controllers with the load balancer and check their health there, then run the command again.\n" +
     "To remove this one anyway, set `allowStrandedWorkers: true`. Workers may then lose the API, and the run redirects none.";
-const FAILOVER_TEST_WARNING =
-    "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
-    `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;
+const FAILOVER_TEST_WARNING = {
+    evidence: [
+        "Unless another one appears, a failover test follows.",
+        `If the load balancer has no standby, that test fails new API connections for up to ${FAILOVER_SECONDS} s.`,
+    ],
+    advice: "Register the other controllers now, or press Ctrl-C.",
+};
 
 /** `target` is the SSH connection to this controller's host. `target` and `hostFacts` require a reachable host. */
 type ControllerOperation = Operation & Partial<Pick<HostOperation, "target" | "hostFacts">>;
@@ -150,7 +155,10 @@ async function checkRemoval(
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
         if ((await sampleCoverage(operation, controllerStop)) === "sole")
             log.warn(
-                `${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. If other controllers stay, register them with the load balancer`,
+                formatMessage({
+                    what: `${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}`,
+                    advice: "If other controllers stay, register them with the load balancer.",
+                }),
             );
         return nothingToDo("the cluster is being destroyed");
     }
@@ -189,7 +197,12 @@ function waitForRemainingBackend(
         // Merge the results, so that an inconclusive sample does not hide a problem that an earlier sample found.
         coverage = mergeCoverage(previous, await sampleCoverage(operation, controllerStop));
         if (coverage === "sole" && previous !== "sole" && mayTestFailover)
-            log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
+            log.warn(
+                formatMessage({
+                    what: `${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}`,
+                    ...FAILOVER_TEST_WARNING,
+                }),
+            );
         const maxWaitMs = COVERAGE_WAIT_MS[disruption][coverage] ?? 0;
         // One failed handshake also leaves a controller unrecognised, so "unknown" counts only if it lasts.
         if (coverage !== "unknown") lastKnown = { coverage, at: performance.now() };

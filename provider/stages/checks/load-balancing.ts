@@ -6,6 +6,7 @@
  * The cluster's settings are read from the "helper", the existing controller through which the provider accesses the
  * cluster.
  */
+import { formatMessage } from "../../basics/message";
 import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network";
 import { Deadline } from "../../basics/deadline";
 import { readClusterWideConfig } from "../../cluster/startup-config";
@@ -33,8 +34,11 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
     if (closed.length === 0) return;
     warnIfDefined(
         operation,
-        `konnectivity is unreachable: ${closed.join("; ")}. \`kubectl logs\` and \`kubectl exec\` may fail until the port is open ` +
-            "(security group, firewall, load balancer).",
+        formatMessage({
+            what: "konnectivity is unreachable, so `kubectl logs` and `kubectl exec` may fail",
+            evidence: closed,
+            advice: "Open the port in the security group, firewall or load balancer.",
+        }),
     );
 }
 

@@ -1,4 +1,5 @@
 /** Refuses, before the first restart, the settings that could not take effect or would break the cluster (safety.md 39). */
+import { formatMessage } from "../../basics/message";
 import { isDeepStrictEqual } from "node:util";
 import { apiAccessOf, externalHostOf, externalServerOf } from "../../adapters/k0s/api-address";
 import { configForJoiner } from "../../adapters/k0s/config";
@@ -107,7 +108,7 @@ export function checkWorkersLeftBehind(operation: Operation, config: unknown): v
     });
     if (what === undefined) return;
     if (mayLeaveWorkersBehind(inputs, clusterFacts, permittedSettings))
-        return log.warn(`${what}: keep it until you have replaced them`);
+        return log.warn(formatMessage({ what, advice: "Keep the old address until you have replaced those workers." }));
     throw settingsRefusal(operation, what, { advice: ADDRESS_CHANGE_ADVICE });
 }
 
@@ -126,7 +127,8 @@ function checkLateEffects(operation: HostOperation, changes: readonly SettingCha
     }
     if (names.length === 0) return;
     const risk = `${shortList(names)} may change only when k0s's current leader stops, without a check or a rollback`;
-    if (!optionsOf(inputs).refusesRiskySettings || !mayRemoveLeader(operation)) return log.warn(`${risk}. ${advice}`);
+    if (!optionsOf(inputs).refusesRiskySettings || !mayRemoveLeader(operation))
+        return log.warn(formatMessage({ what: risk, advice: `${advice}.` }));
     throw settingsRefusal(operation, risk, {
         advice: `${advice}: keep the cluster's values in this one.`,
     });

@@ -1,4 +1,5 @@
 /** Refuses an EncryptionConfiguration that is invalid, or that would make stored objects unreadable (safety.md 39). */
+import { formatMessage } from "../../basics/message";
 import { countKeyUses } from "../../adapters/etcd/stored-values";
 import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { readHostFileText } from "../../adapters/local/check-file";
@@ -152,7 +153,10 @@ function refuseInvalidFile(operation: HostOperation, { path, text, flags }: File
     const unknown = listUnknownProviders(file);
     if (unknown.length > 0)
         operation.log.warn(
-            `${path} has an unknown provider in ${shortList(unknown)}. Check its spelling: if the API server does not know it either, it cannot start`,
+            formatMessage({
+                what: `${path} has an unknown provider in ${shortList(unknown)}`,
+                advice: "Check its spelling: if the API server does not know it either, it cannot start.",
+            }),
         );
 }
 

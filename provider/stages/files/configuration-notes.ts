@@ -17,7 +17,8 @@ export function refuseLostConfiguration(operation: HostOperation, stage: string)
     if (missingConfigPath === undefined) return;
     throw hostRefusal(operation, {
         stage,
-        what: `k0s on ${helperController.address} was started with ${missingConfigPath}, and that file is gone: cannot determine the configuration for the new controller`,
+        what: `k0s on ${helperController.address} was started with ${missingConfigPath}, and that file is gone`,
+        output: "cannot determine the configuration for the new controller",
         advice: "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
         topic: "configuration-files",
     });

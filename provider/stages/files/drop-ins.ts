@@ -85,7 +85,8 @@ export const checkDropIns = onlyIf(
         if (refusals.length === 0) return;
         throw hostRefusal(operation, {
             stage: STAGE,
-            what: `k0s would fail at its next start: ${refusals.join("; ")}`,
+            what: "k0s would fail at its next start",
+            output: refusals.join("\n"),
             advice: `${FIX_ADVICE}, then run again.`,
         });
     }),

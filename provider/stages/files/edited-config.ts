@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { allowSettingsAdvice } from "../../model/waivers";
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
@@ -21,7 +22,10 @@ export async function inspectEditedConfig(
     const names = await listFixedEdits(node, node.inputs.k0sConfig, deadline);
     if (names.length === 0) return undefined;
     return {
-        warning: `${path} was edited, and the next start of k0s may break the cluster. Restore ${names.join(", ")} from ${RUNTIME_CONFIG}`,
+        warning: formatMessage({
+            what: `${path} was edited, and the next start of k0s may break the cluster`,
+            advice: `Restore ${names.join(", ")} from ${RUNTIME_CONFIG}.`,
+        }),
         failures: names.map((name) => ({ path, drift: { kind: "edited-field", subject: name } })),
     };
 }

@@ -2,6 +2,7 @@
  * Checks that the files which k0s's settings refer to exist. k0s reads most files only when it starts, so a missing one
  * goes unnoticed until the next restart (safety.md 36).
  */
+import { formatMessage } from "../../basics/message";
 import type { Host } from "../../adapters/host";
 import { configPathOf } from "../../adapters/k0s/paths";
 import { controllerReferencesIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/file-references";
@@ -53,9 +54,12 @@ export async function requireReferencedFiles(
 ): Promise<void> {
     const missing = await findMissingFiles(operation, config, deadline, pendingFiles);
     if (missing.length === 0) return;
-    const what = `k0s.yaml ${config ? "would refer" : "refers"} to missing files: ${describeReferences(missing)}`;
+    const what = `k0s.yaml ${config ? "would refer" : "refers"} to missing files`;
     const advice = config ? "Create them on this host or revert the change" : RESTORE_FILES_ADVICE;
-    throw settingsRefusal(operation, what, { advice: `${advice}, then run \`pulumi up\` again.` });
+    throw settingsRefusal(operation, what, {
+        output: describeReferences(missing),
+        advice: `${advice}, then run \`pulumi up\` again.`,
+    });
 }
 
 /** Refuses if the settings that result from `plan` name a file that the update deletes. */
@@ -79,9 +83,10 @@ export async function requireFilesUnreferenced(
     );
     if (brokenReferences.length === 0) return;
     const inheritedFieldAdvice =
-        ' A field that is dropped from `k0sConfig` stays while the helper controller has it, so override it instead, for example with "".';
-    const what = `the update would delete files that k0s still needs: ${describeReferences(brokenReferences)}`;
+        '\nA field that is dropped from `k0sConfig` stays while the controller whose k0s.yaml is copied has it, so override it instead, for example with "".';
+    const what = `the update would delete files that k0s still needs`;
     throw settingsRefusal(operation, what, {
+        output: describeReferences(brokenReferences),
         advice: `Keep them in \`files\`, or change these settings in the same run.${kind === "controller" ? inheritedFieldAdvice : ""}`,
     });
 }
@@ -105,8 +110,9 @@ export function requireFlagFilesKept(operation: InstallContext): void {
     const lostPaths = findObsoleteFiles(operation, {}).filter((path) => !copied.some((file) => file.path === path));
     const brokenReferences = possiblePathsIn(inputs.installFlags).filter(({ path }) => lostPaths.includes(path));
     if (brokenReferences.length === 0) return;
-    const what = `the retry would delete files that k0s still needs: ${describeReferences(brokenReferences)}`;
+    const what = `the retry would delete files that k0s still needs`;
     throw settingsRefusal(operation, what, {
+        output: describeReferences(brokenReferences),
         advice: "Keep them in `files`, or change `installFlags` in the same run.",
     });
 }
@@ -130,7 +136,11 @@ export async function warnOfMissingFlagFiles(
     const missing = await selectAbsent(target, references, commandDeadline());
     if (missing.length === 0) return;
     log.warn(
-        `\`installFlags\` refers to missing files, which the kubelet needs: ${describeReferences(missing)}. Add them to \`files\`, or create them on this host`,
+        formatMessage({
+            what: "`installFlags` refers to missing files, which the kubelet needs",
+            evidence: describeReferences(missing),
+            advice: "Add them to `files`, or create them on this host.",
+        }),
     );
 }
 
@@ -175,7 +185,11 @@ export async function inspectProfileFiles(
 }
 
 export function describeMissingProfileFiles(missing: readonly Reference[]): string {
-    return `the worker profile refers to missing files, which the kubelet needs once it has loaded the profile: ${describeReferences(missing)}. Add them to \`files\`, or create them on this host`;
+    return formatMessage({
+        what: "the worker profile refers to missing files, which the kubelet needs once it has loaded the profile",
+        evidence: describeReferences(missing),
+        advice: "Add them to `files`, or create them on this host.",
+    });
 }
 
 /**

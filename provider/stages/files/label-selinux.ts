@@ -97,7 +97,8 @@ function conflictingRulesError(
     return new RefusedError({
         stage: STAGE,
         host: target.address,
-        what: `the host has conflicting SELinux file context rules: ${differences.join("; ")}`,
+        what: "the host has conflicting SELinux file context rules",
+        output: differences.join("\n"),
         advice: "Remove them with `semanage fcontext -d`, or change them to the required types.",
     });
 }

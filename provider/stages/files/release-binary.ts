@@ -7,7 +7,7 @@ import { RELEASES_URL, releaseUrls } from "../../model/versions/release";
 
 const DOWNLOAD_ADVICE =
     "Check that `k0s.version` is a k0s release and that the host can reach github.com, if necessary through `HTTPS_PROXY` " +
-    "in `environment`, or specify `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact`.";
+    "in `environment`.\nOr specify `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact`.";
 
 interface DownloadTarget {
     readonly target: Host;

@@ -291,7 +291,8 @@ function refuseMissingOrConflicting(operation: HostOperation, { missing, conflic
     if (missing.length > 0) {
         throw hostRefusal(operation, {
             stage: STAGE,
-            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helperController.address}: ${describeReferences(missing)}`,
+            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helperController.address}`,
+            output: describeReferences(missing),
             advice: "Create them on this host or remove the references from the configuration.",
             topic: TOPIC,
         });
@@ -299,7 +300,8 @@ function refuseMissingOrConflicting(operation: HostOperation, { missing, conflic
     if (conflicting.length > 0) {
         throw hostRefusal(operation, {
             stage: STAGE,
-            what: `files on the host differ from those on ${cluster.helperController.address}, and pulumi-mke did not create them: ${describeReferences(conflicting)}`,
+            what: `files on the host differ from those on ${cluster.helperController.address}, and pulumi-mke did not create them`,
+            output: describeReferences(conflicting),
             advice: "Remove them, make them identical, or use other paths in `k0sConfig`.",
             topic: TOPIC,
         });

@@ -2,6 +2,7 @@
  * A controller's new settings are on trial until the whole cluster works as before (safety.md 39). Most of them act only
  * once a changed controller leads, and any restart can move that leadership. So every controller's update checks again.
  */
+import { formatMessage } from "../../basics/message";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { HostView } from "../../adapters/host";
@@ -139,7 +140,11 @@ export const beginClusterTrial = stage(
             const unchecked = collectReasons(filterHealth(problems, (check) => before.tolerated.includes(check)));
             if (dnsConfigVersion !== undefined && scope.sources.size === 0 && scope.nodeNames.length > 0)
                 log.warn(
-                    'DNS lookups are not checked: that needs SSH access to a Ready Node, and `k0sConfig` or `defaults: "v1"` on its control plane',
+                    formatMessage({
+                        what: "DNS lookups are not checked",
+                        evidence:
+                            'That needs SSH access to a Ready Node, and `k0sConfig` or `defaults: "v1"` on its control plane.',
+                    }),
                 );
             if (unchecked.length > 0)
                 log.warn(`not checked after the change, because it already fails: ${describe(operation, unchecked)}`);
@@ -229,7 +234,7 @@ export const waitForWorkingCluster = loggedStage(
     ) => {
         // A controller that still has such a chart applies it again when it becomes the leader.
         const dropped = (await stopDroppedTakeovers(operation)).map((name) => `Chart/${name}`);
-        if (trial === undefined) return nothingToDo("no settings are on trial");
+        if (trial === undefined) return nothingToDo("no changed settings need a check");
         // The controller that leads with the harmful settings may be one that this run has yet to correct.
         const mayPostpone = !isRecovery && hasSuccessor(operation);
         if (mayPostpone && (trial.isUndo || trial.followsRollback))

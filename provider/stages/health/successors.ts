@@ -145,7 +145,8 @@ function successorNotReadyError(
     return new RefusedError({
         stage: STAGE,
         host: operation.inputs.host,
-        what: `it stays in the cluster, because the new ${unreadySuccessors.length > 1 ? "nodes" : "node"} ${nameList} cannot do its work yet: ${details.what}`,
+        what: `it stays in the cluster, because the new ${unreadySuccessors.length > 1 ? "nodes" : "node"} ${nameList} cannot do its work yet`,
+        output: details.what,
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
             `Fix ${nameList} and run \`pulumi up --refresh\`, or revert the change.`,

@@ -1,4 +1,5 @@
 /** Keeps every controller's copy of a stack complete while controllers join and change their `files` (safety.md 17). */
+import { formatMessage } from "../../basics/message";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
@@ -21,8 +22,10 @@ import { listPreviouslyDeclared } from "./read-manifests";
 import { openOthers, type Survey, type SurveyRequest, surveyStacks } from "./survey-stacks";
 
 const CHECK_STAGE = "checking manifests";
-const UNREACHABLE_WARNING =
-    "another controller is unreachable, so its manifests are not updated. Once it is reachable, run `pulumi refresh` to compare the controllers";
+const UNREACHABLE_WARNING = formatMessage({
+    what: "another controller is unreachable, so its manifests are not updated",
+    advice: "Once it is reachable, run `pulumi refresh` to compare the controllers.",
+});
 
 interface Occasion {
     /** k0s has yet to start on the host, which then gets every stack. */

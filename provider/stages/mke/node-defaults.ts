@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import { MkeError, reasonOf } from "../../basics/errors";
 import {
@@ -67,7 +68,13 @@ export async function warnOfMissingDefaults(
     const missing = node === undefined ? [] : missingDefaults(defaults, hostFacts, node.labels);
     if (missing.length === 0) return;
     log.warn(
-        `the node lacks MKE's default settings (${missing.join(", ")}), on which CSI drivers and kubelet limits may depend. ` +
-            "It is left unchanged. To apply them, replace the node by changing `triggers`; to keep its own values, specify them in the program.",
+        formatMessage({
+            what: "the node lacks MKE's default settings, on which CSI drivers and kubelet limits may depend",
+            evidence: missing.join(", "),
+            advice: [
+                "It is left unchanged. To apply them, replace the node by changing `triggers`.",
+                "To keep its own values, specify them in the program.",
+            ],
+        }),
     );
 }

@@ -98,6 +98,9 @@ async function evictAll(
         };
     };
     const isReversible = protectsWorkloads(operation.handover);
-    const advice = `Check the disruption budgets, finalizers and webhooks of these pods, or ${timeoutAdvice(operation)}.`;
+    const advice = [
+        "Check the disruption budgets, finalizers and webhooks of these pods.",
+        `If they only need longer, ${timeoutAdvice(operation)}.`,
+    ];
     return withDrainPolicy(operation, { stage: DRAIN_STAGE, deadline, isReversible, advice, poll }, scope.selects);
 }

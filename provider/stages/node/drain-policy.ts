@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { TimeoutError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
 import { stops } from "../../decide/workloads/protection";
@@ -25,14 +26,18 @@ export async function withDrainPolicy(
         return await waitFor({ host: operation.nodeName, interval: 500, ...wait });
     } catch (error) {
         const { inputs, nodeName } = operation;
-        if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
+        if (!(error instanceof TimeoutError)) throw error;
+        if (inputs.drain.onFailure === "fail") throw withBlockersAsEvidence(error);
         const policy = erasurePolicyOf(operation);
         const remainingPods = policy.protection === "none" ? [] : await readRemainingPods(operation, selects);
         const stopping = losses({ nodeName, drain: inputs.drain, remainingPods }).filter((loss) => stops(policy, loss));
         // The step may also have been waiting for a volume to detach, or for a DaemonSet's pod.
         if (stopping.length === 0 && !stops(policy, { kind: "pod" }))
             return withWarning(
-                `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
+                formatMessage({
+                    what: "drain incomplete, removing the node anyway (drain.onFailure is continue)",
+                    evidence: error.details.what,
+                }),
             );
         const reason = stopping.length === 0 ? "its drain is incomplete" : describeLosses(operation, stopping);
         // No override abandons a move.
@@ -40,6 +45,17 @@ export async function withDrainPolicy(
         const wayOut = remainingPods.flatMap(claimsOf).some((claim) => movingClaims.includes(claim))
             ? blockedMoveAdvice(operation)
             : overrideAdvice(operation, "To erase it regardless");
-        throw error.withAddedAdvice(`The node stays, because ${reason}.\n${wayOut}`, "workloads");
+        throw withBlockersAsEvidence(error).withAddedAdvice(
+            `The node stays, because ${reason}.\n${wayOut}`,
+            "workloads",
+        );
     }
+}
+
+/** A drain's status lists each kind of blocker after a semicolon. An error gives each a line. */
+function withBlockersAsEvidence(error: TimeoutError): TimeoutError {
+    const [timeout, status, ...blockers] = error.details.what.split("; ");
+    return blockers.length === 0
+        ? error
+        : error.withDetails({ what: [timeout, status].join("; "), output: blockers.join("\n") });
 }

@@ -89,7 +89,7 @@ export function healthCheckAdvice(
     thingToCheck: string,
 ): string {
     const defaultRetryAdvice =
-        'Then run `pulumi up` again, or set `waitFor: "registered"` to continue without this check.';
+        'Then run `pulumi up` again.\nOr set `waitFor: "registered"`, which no longer requires a new Node to be Ready, or its system pods and network to work.';
     return progress.baseline === undefined
         ? `Check ${thingToCheck}. ${retryAdvice ?? defaultRetryAdvice}`
         : `Check ${thingToCheck}.`;

@@ -1,4 +1,5 @@
 /** Keeps track of the Nodes that must restart to load the controllers' settings. See decide/settings/workers.ts. */
+import { formatMessage } from "../../basics/message";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
@@ -26,20 +27,26 @@ export const markPendingSettings = stage(
         const ofOtherStacks = managed.filter((node) => !isNodeOfStack(node, inputs.owner));
         const warn = (affected: readonly NodeObject[], advice: string): void => {
             if (affected.length > 0)
-                log.warn(`${shortList(affected.map(({ name }) => name))} must load ${shortList(names)}: ${advice}`);
+                log.warn(
+                    formatMessage({
+                        what: `${shortList(affected.map(({ name }) => name))} must load ${shortList(names)}`,
+                        advice,
+                    }),
+                );
         };
         const edit = names.includes(EXTERNAL_ADDRESS)
             ? "set `server:` in each worker's kubelet.conf to the new address, and "
             : "";
-        warn(unmanaged, `pulumi-mke does not manage these nodes, so ${edit}restart k0s on them`);
+        warn(unmanaged, `pulumi-mke does not manage these nodes, so ${edit}restart k0s on them.`);
         if (names.includes(LOCAL_BALANCER_ENABLED) && apiAccessOf(inputs.k0sConfig) === "node-local")
             warn(
                 managed,
-                `Services stop following their pods until then, so if this run stops early, run ${recoveryCommand(inputs)}`,
+                `Services stop following their pods until then, so if this run stops early, run ${recoveryCommand(inputs)}.`,
             );
-        if (names.some(cutsOffWorkers)) warn(ofOtherStacks, "run `pulumi up --refresh` in the stacks of these workers");
+        if (names.some(cutsOffWorkers))
+            warn(ofOtherStacks, "Run `pulumi up --refresh` in the stacks of these workers.");
         else if (!optionsOf(inputs).restartsWorkersForSettings)
-            warn(managed, 'change their `restartTriggers`. With `defaults: "v1"`, workers restart in the same run');
+            warn(managed, 'Change their `restartTriggers`. With `defaults: "v1"`, workers restart in the same run.');
     },
     { retriesApi: true },
 );

@@ -1,4 +1,5 @@
 /** Keeps k0s from uninstalling a Helm release when an edit is undone. decide/settings/takeovers.ts has the rules. */
+import { formatMessage } from "../../basics/message";
 import { bestEffort } from "../../basics/best-effort";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { readStartupConfig } from "../../cluster/startup-config";
@@ -83,7 +84,11 @@ export async function checkTakeovers(operation: HostOperation, edits: readonly C
         if (isUnsupported || action !== "protect" || (kind === "spread" && chart !== undefined)) continue;
         operation.log.warn(
             kind === "added" || kind === "spread"
-                ? `chart ${release.name} takes over the existing Helm release ${qualifiedName(release)}, and replaces its values. If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release`
+                ? formatMessage({
+                      what: `chart ${release.name} takes over the existing Helm release ${qualifiedName(release)}, and replaces its values`,
+                      evidence:
+                          "If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release.",
+                  })
                 : describeKeptRelease(release),
         );
     }

@@ -9,6 +9,7 @@
  * There can be several previous settings. Suppose that an update from A to B was interrupted, and the program now asks
  * for C. Each file may then reflect A or B, so the plan compares C with both.
  */
+import { formatMessage } from "../../basics/message";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import {
     findUneditableReason,
@@ -184,7 +185,10 @@ function describeKeptField(name: string): string {
     const removal = name.endsWith("]")
         ? 'list it with `$patch: "delete"`, or set the whole list to `null`'
         : "set it to `null`";
-    return `${name} stays in k0s.yaml, because its value before the program set it is not known. To remove it, ${removal} in \`k0sConfig\``;
+    return formatMessage({
+        what: `${name} stays in k0s.yaml, because its value before the program set it is not known`,
+        advice: `To remove it, ${removal} in \`k0sConfig\`.`,
+    });
 }
 
 /** One version of a host's settings. `files` has the contents of those files that the plan changes. */

@@ -4,7 +4,7 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isAwaitingCloudProvider, isStillStarting } from "../../decide/join/new-node";
-import { describeSettings, giveUpAdvice, keepAdvice } from "../../decide/undeclared/describe";
+import { describeSettings, giveUpAdvice, keepAdvice, lackingSettingsWarning } from "../../decide/undeclared/describe";
 import { enablesCloudProvider } from "../../decide/undeclared/flags";
 import { withNeeds } from "../../decide/undeclared/needs";
 import { declaredBy, findLacking, listSettings, type Supply } from "../../decide/undeclared/undeclared";
@@ -96,9 +96,7 @@ async function refuseOrWarn(
     if (verdict === undefined || verdict.lacking.length === 0) return;
     if (isStrict && listNeeded(verdict).length > 0) throw lackingSettingsError(operation, stageName, verdict);
     const { subject, lacking } = verdict;
-    operation.log.warn(
-        `${subject} what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "the new node")}`,
-    );
+    operation.log.warn(lackingSettingsWarning(subject, lacking, "the new node"));
 }
 
 function listNeeded({ lacking, mayStop }: Verdict): LackingSetting[] {
@@ -117,10 +115,7 @@ export async function warnOfLostLabels(operation: Operation): Promise<void> {
         return lacking.filter(({ neededBy }) => neededBy !== undefined);
     };
     const needed = (await checkOrWarn(operation.log, "what needs its labels", readNeeded())) ?? [];
-    if (needed.length > 0)
-        operation.log.warn(
-            `the removal loses what the program does not declare: ${describeSettings(needed)}. ${keepAdvice(needed, "a node that stays")}`,
-        );
+    if (needed.length > 0) operation.log.warn(lackingSettingsWarning("the removal loses", needed, "a node that stays"));
 }
 
 /** A delete-first replacement has no successor yet, and only a flag is certain not to come from an image or a hook. */
@@ -284,10 +279,11 @@ function lackingSettingsError(operation: Operation, stageName: string, verdict: 
         stage: stageName,
         host: inputs.host,
         topic: "undeclared-settings",
-        what: `it stays in the cluster, because ${subject} what the program does not declare: ${describeSettings(lacking)}`,
+        what: `it stays in the cluster, because ${subject} what the program does not declare`,
+        output: describeSettings(lacking),
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
-            `${keepAdvice(lacking, "each new node that takes such a node's place")}.`,
+            keepAdvice(lacking, "each new node that takes such a node's place"),
             advice || undefined,
             `To give up what is needed instead, ${waysOut.join(", and ")}.`,
         ],

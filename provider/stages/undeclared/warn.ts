@@ -1,6 +1,6 @@
 /** Names a node's undeclared settings before any replacement is planned: in its adoption, and in `inspect`. */
 import { checkOrWarn } from "../../basics/best-effort";
-import { describeSettings, keepAdvice } from "../../decide/undeclared/describe";
+import { lackingSettingsWarning } from "../../decide/undeclared/describe";
 import { findLacking } from "../../decide/undeclared/undeclared";
 import type { LocalSetting } from "../../model/machine/local-settings";
 import type { Operation } from "../operation";
@@ -12,7 +12,7 @@ import { readJoinPredictor, readUndeclared } from "./survey";
 export async function undeclaredWarning(operation: Operation, host: ReadableHost): Promise<string | undefined> {
     const lacking = await checkOrWarn(operation.log, "what a replacement would lack", readLacking(operation, host));
     if (lacking === undefined || lacking.length === 0) return undefined;
-    return `a replacement would not get what the program does not declare: ${describeSettings(lacking)}. ${keepAdvice(lacking, "this node")}`;
+    return lackingSettingsWarning("a replacement would not get", lacking, "this node");
 }
 
 async function readLacking(operation: Operation, host: ReadableHost): Promise<LocalSetting[]> {

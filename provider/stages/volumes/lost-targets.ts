@@ -6,7 +6,7 @@ import { volumesMovedFrom } from "../../decide/workloads/volumes";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Operation } from "../operation";
 import { adviceFor } from "../workloads/loss-advice";
-import { describeLosses } from "../workloads/refuse-losses";
+import { diagnoseLosses } from "../workloads/refuse-losses";
 import { findUnreachable } from "./hosts";
 
 /**
@@ -17,11 +17,13 @@ export async function blameLostTargets(operation: Operation, error: MkeError): P
     if (operation.handover === undefined || !(error instanceof TimeoutError || error instanceof RefusedError))
         return error;
     const found = (await bestEffort(readLastCopies(operation))) ?? [];
-    const cause = describeLosses(operation, found);
-    if (found.length === 0 || error.details.what.includes(cause)) return error;
+    const { what, output = "" } = diagnoseLosses(operation, "it stays in the cluster", found);
+    if (found.length === 0 || [error.details.what, error.details.output].join().includes(output)) return error;
     return new RefusedError({
         ...error.details,
-        what: `it stays in the cluster, because ${cause}; ${error.details.what}`,
+        what,
+        // Only the last lines are printed, so the cause comes last.
+        output: [error.details.what, error.details.output, output].join("\n"),
         advice: adviceFor(operation, found),
         timeoutsToRaise: [],
         topic: "workloads",

@@ -2,6 +2,7 @@
  * Guards against a second PersistentVolume for a moving directory. The static provisioner creates one for every disk
  * that none of its volumes uses, which would give the data to another claim, and erase it when that claim is deleted.
  */
+import { formatMessage } from "../../basics/message";
 import { RefusedError } from "../../basics/errors";
 import { describeRival, findRivals, isSpareOffer } from "../../decide/workloads/move-targets";
 import type { MoveSide } from "../../model/drains/volume-moves";
@@ -40,7 +41,10 @@ export async function withdrawOffers(operation: Operation, move: Move, side: Mov
         if (isSpareOffer(rival, move.volumes)) await storage.deleteVolumeObject(name);
         else
             operation.log.warn(
-                `Node ${move[side]} also ${describeRival(rival)}, which holds another claim's data. Set its reclaim policy to Retain before you delete it or its claim`,
+                formatMessage({
+                    what: `Node ${move[side]} also ${describeRival(rival)}, which holds another claim's data`,
+                    advice: "Set its reclaim policy to Retain before you delete it or its claim.",
+                }),
             );
     }
 }

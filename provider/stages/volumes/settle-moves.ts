@@ -2,6 +2,7 @@
  * Ends a move that failed or was killed. Its volumes are pointed back only on proof that nothing has written to the
  * copy. Otherwise the move is finished, because the source may be stale.
  */
+import { formatMessage } from "../../basics/message";
 import type { CopyAction } from "../../adapters/host/volume-copier";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
@@ -117,7 +118,10 @@ export async function discardCopy(operation: Operation, record: MoveRecord): Pro
         await tidyUp(operation, part, "target", claimed === undefined ? "discard" : "release");
         if (claimed !== undefined)
             operation.log.warn(
-                `a copy of ${describeClaims(part)} remains in ${describePaths(part, "target")}, because another claim may have data there, through the PersistentVolume ${claimed.name}`,
+                formatMessage({
+                    what: `a copy of ${describeClaims(part)} remains in ${describePaths(part, "target")}`,
+                    evidence: `Another claim may have data there, through the PersistentVolume ${claimed.name}.`,
+                }),
             );
     }
     await deleteMoveRecord(operation.cluster.kube, record);

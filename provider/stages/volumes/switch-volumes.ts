@@ -63,7 +63,7 @@ export const recordMove = stage(
 export async function requireUnused(operation: Operation, record: MoveRecord): Promise<void> {
     const [user] = await readUsersOn(operation, record, "source");
     if (user === undefined) return;
-    const advice = `${blockedMoveAdvice(operation)} The pod must not tolerate the cordon.`;
+    const advice = `${blockedMoveAdvice(operation)}\nThe pod must not tolerate the cordon.`;
     throw refusal(
         operation,
         `${user.name} still uses ${describeClaims(record)} on Node ${record.source}`,

@@ -2,6 +2,7 @@
  * Asks what a drain or a removal would cost, and refuses if the table says so (safety.md 38). A removal asks before the
  * drain, for what is already certain, and again before its first irreversible step.
  */
+import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import { checkOrWarn } from "../../basics/best-effort";
 import { formatMiB } from "../../basics/text";
@@ -75,7 +76,9 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
     const { handled, accepted, moving, deletions } = await planVolumes(operation, node);
     for (const loss of accepted) log.warn(describeWarning(operation, loss));
     const stranded = accepted.filter(isVolumeLoss).map(({ volume }) => volume);
-    if (isDryRun && rescuePolicyOf(operation)) for (const advice of moveAdvice(operation, stranded)) log.warn(advice);
+    const advice = isDryRun && rescuePolicyOf(operation) ? moveAdvice(operation, stranded) : [];
+    if (advice.length > 0)
+        log.warn(formatMessage({ what: "the volumes of this broken node can still be read", advice }));
     for (const { kind, volume } of isDryRun ? handled : []) {
         const bytes = moving.sizes.get(volume.name);
         const size = bytes === undefined ? "" : ` (${formatMiB(bytes)})`;
@@ -217,7 +220,7 @@ export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: N
         const lost = volumes.map((volume) => ({ ...volume, isMovable: false, ...(isMoved(volume) && { obstacle }) }));
         return { losses: losses({ nodeName, drain: inputs.drain, volumes: lost }) };
     });
-    for (const loss of found) log.warn(`the rebuild loses data: ${loss.what}`);
+    for (const loss of found) log.warn(formatMessage({ what: "the rebuild loses data", evidence: loss.what }));
 });
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */

@@ -1,4 +1,5 @@
 /** The advice for a refusal over losses. The way that loses nothing comes first, and the override last. */
+import { adviceToPaste } from "../../basics/message";
 import { shortList } from "../../basics/text";
 import { isVolumeLoss, type VolumeEvidence } from "../../decide/workloads/losses";
 import type { Loss, LossKind } from "../../decide/workloads/protection";
@@ -20,11 +21,12 @@ const FIXES: Partial<Record<LossKind, string>> = {
     "deleted-claim":
         "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
     "last-copy":
-        "Repair that Node. If it is lost, point the volume back at this one as the runbook describes, or delete its claim. " +
+        "Repair that Node.\nIf it is lost, point the volume back at this one as the runbook describes, or delete its claim.\n" +
         "Do not list this node in `PULUMI_MKE_ACCEPT_DEGRADED`: removing it gives up the last reachable copy, which has the data up to the move.",
-    "next-pod":
-        "Check why its operator creates no pod. If the workload is meant to have fewer pods now, run " +
-        `\`kubectl -n ${LOCK_NAMESPACE} delete lease -l ${UNRECOVERED_SELECTOR}\`.`,
+    "next-pod": adviceToPaste(
+        "Check why its operator creates no pod.\nIf the workload is meant to have fewer pods now, run:",
+        `kubectl -n ${LOCK_NAMESPACE} delete lease -l ${UNRECOVERED_SELECTOR}`,
+    ),
 };
 
 const RELEASE = ["If the pod need not return", 'pods: "release"'] as const;
@@ -58,11 +60,15 @@ export function podRuleAdvice(operation: PolicyContext, found: readonly Loss[]):
 
 function ruleAdvice(operation: PolicyContext, condition: string, rules: readonly string[]): string {
     const { handover, inputs } = operation;
-    const list = [...new Set(rules)].join(", ");
+    const subject = new Set(rules).size === 1 ? "this rule" : "these rules";
     const edit = handover?.isAbandoned
-        ? `put ${list} first in its \`drain.rules\``
-        : `put ${list} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
-    return `${condition}, ${editAdvice(operation, edit)}.`;
+        ? `put ${subject} first in its \`drain.rules\``
+        : `put ${subject} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
+    return rulesToPaste(`${condition}, ${editAdvice(operation, edit)}:`, rules);
+}
+
+function rulesToPaste(introduction: string, rules: readonly string[]): string {
+    return adviceToPaste(introduction, [...new Set(rules)].join(",\n"));
 }
 
 function obstacleAdvice(operation: PolicyContext, { obstacle }: VolumeEvidence): string | undefined {
@@ -155,7 +161,10 @@ export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvi
         (inputs.drain.inheritedMoves !== undefined || blocksSuccessor(operation)) &&
         movable.every(({ subject }) => treatmentOf(inputs.drain, subject).volumes === undefined);
     const advice = canInherit
-        ? `${condition}, add ${rules.join(", ")} to \`drain.rules\` of every ${nodeKindOf(inputs.role)} that remains in the program.`
+        ? rulesToPaste(
+              `${condition}, add to \`drain.rules\` of every ${nodeKindOf(inputs.role)} that remains in the program:`,
+              rules,
+          )
         : ruleAdvice(operation, condition, rules);
     return [
         ...(rules.length === 0 ? [] : [advice]),
@@ -184,7 +193,10 @@ function volumeAdvice(operation: PolicyContext, volumes: readonly VolumeEvidence
     if (unused !== undefined) {
         const { namespace, name } = parseQualifiedName(unused.claim);
         advice.push(
-            `If a claim without a pod is no longer needed, delete it: \`kubectl -n ${namespace} delete pvc ${name}\`.`,
+            adviceToPaste(
+                "If a claim without a pod is no longer needed, delete it:",
+                `kubectl -n ${namespace} delete pvc ${name}`,
+            ),
         );
     }
     return advice;

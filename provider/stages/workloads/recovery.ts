@@ -140,7 +140,7 @@ export const waitForWorkloads = loggedStage(
         };
         const wait = { stage: WAIT_STAGE, deadline, maxInterval: 5000, isReversible: isFirstWait };
         const shortfalls = await waitForDrainedPods(operation, wait, poll).catch((error: unknown) => {
-            const advice = podRuleAdvice(operation, awaited).join(" ");
+            const advice = podRuleAdvice(operation, awaited).join("\n");
             throw error instanceof TimeoutError && advice !== "" ? error.withAddedAdvice(advice) : error;
         });
         for (const shortfall of shortfalls.filter(isAwaited)) {

@@ -1,11 +1,12 @@
 /** Applies the table of protection.ts to the losses that a check has found: waits, refuses, or words a warning. */
+import { formatMessage } from "../../basics/message";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
-import { shortList } from "../../basics/text";
+import { type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { shortLines, shortList } from "../../basics/text";
 import type { RefusedObstacle } from "../../decide/health/obstacles";
 import { refuse } from "../../decide/plans/refusal";
 import { isCertain, isVolumeLoss, type VolumeLoss } from "../../decide/workloads/losses";
-import { awaitedPodsOf, type Loss, type Policy, stops } from "../../decide/workloads/protection";
+import { awaitedPodsOf, type Loss, type Policy, stops, summarizeLosses } from "../../decide/workloads/protection";
 import { ignoresMove } from "../../decide/workloads/rules";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/options/secrets";
@@ -18,6 +19,11 @@ import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 export const STAGE = "checking for losses";
 
 export type Subject = Operation & Pick<HostOperation, "isDryRun">;
+
+/** Holds the inputs whose secrets a message must not show. */
+interface Redacting {
+    readonly inputs: Partial<NodeInputs>;
+}
 
 interface Findings {
     readonly losses: readonly Loss[];
@@ -86,7 +92,7 @@ export async function requireNoStoppingLoss<Found extends Findings>(
         stage: STAGE,
         host: inputs.host,
         topic: "workloads",
-        what: `${policy.verdict ?? verdict}, because ${describeLosses(operation, stopping)}`,
+        ...diagnoseLosses(operation, policy.verdict ?? verdict, stopping),
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
             policy.advice ?? adviceFor(operation, stopping, findings.otherAffectedNodes),
@@ -94,9 +100,29 @@ export async function requireNoStoppingLoss<Found extends Findings>(
     });
 }
 
-export function describeLosses({ inputs }: { readonly inputs: Partial<NodeInputs> }, found: readonly Loss[]): string {
-    const descriptions = found.map((loss) => (isVolumeLoss(loss) ? loss.what : redactToSingleLine(loss.what, inputs)));
-    return shortList(descriptions, undefined, "; ");
+/** The summary and the evidence of a refusal. `outcome` starts the summary, as in "it stays in the cluster". */
+export function diagnoseLosses(
+    subject: Redacting,
+    outcome: string,
+    found: readonly Loss[],
+): Pick<ErrorDetails, "what" | "output"> {
+    return {
+        what: `${outcome}, because ${summarizeLosses(found)}`,
+        output: shortLines(found.map((loss) => describeLoss(subject, loss))),
+    };
+}
+
+/** The losses on one line, for a status or a quotation. */
+export function describeLosses(subject: Redacting, found: readonly Loss[]): string {
+    return shortList(
+        found.map((loss) => describeLoss(subject, loss)),
+        undefined,
+        "; ",
+    );
+}
+
+function describeLoss({ inputs }: Redacting, loss: Loss): string {
+    return isVolumeLoss(loss) ? loss.what : redactToSingleLine(loss.what, inputs);
 }
 
 /** True if a loss that a dry run has let pass, because it is not certain yet, would stop the removal. */
@@ -105,25 +131,30 @@ export function isUndecided(operation: Subject, loss: Loss): boolean {
 }
 
 export function describeWarning(operation: Subject, loss: Loss): string {
-    const what = describeLosses(operation, [loss]);
-    if (operation.isDryRun !== true)
-        return isVolumeLoss(loss) ? `the removal strands data: ${what}${ignoredMoveNote(operation, loss)}` : what;
-    if (operation.handover === undefined)
-        return isVolumeLoss(loss) ? dryRunStrandingWarning(what) : `\`drain.protection\` may stop a removal: ${what}`;
-    if (!isUndecided(operation, loss))
-        return isVolumeLoss(loss) ? `the removal would strand data: ${what}${ignoredMoveNote(operation, loss)}` : what;
-    return isVolumeLoss(loss) && loss.kind === "volume" && loss.volume.isLocal && operation.handover.mayInheritMoves
-        ? `${what}: it would be moved if the remaining nodes, which Pulumi has not shown yet, have a "move" rule for it. Otherwise the removal is refused`
-        : `the removal is refused unless this changes first: ${what}`;
+    const evidence = describeLoss(operation, loss);
+    const { isDryRun = false, handover } = operation;
+    if (isDryRun && handover === undefined)
+        return isVolumeLoss(loss)
+            ? dryRunStrandingWarning(evidence)
+            : formatMessage({ what: "`drain.protection` may stop a removal", evidence });
+    if (!isDryRun || !isUndecided(operation, loss))
+        return isVolumeLoss(loss) ? strandingWarning(operation, loss) : evidence;
+    if (!(isVolumeLoss(loss) && loss.kind === "volume" && loss.volume.isLocal && handover?.mayInheritMoves))
+        return formatMessage({ what: "the removal is refused unless this changes first", evidence });
+    return formatMessage({
+        what: 'the removal is refused unless the remaining nodes have a "move" rule for a local volume',
+        evidence: [evidence, "Pulumi has not shown those nodes yet. With such a rule, the volume would be moved."],
+    });
 }
 
-function ignoredMoveNote({ inputs, isDryRun }: Subject, { volume }: VolumeLoss): string {
-    if (!volume.isLocal || volume.isMovable !== true || !ignoresMove(inputs.drain, volume.subject)) return "";
-    const note = `. The remaining nodes' "move" rule is ignored, because a deleted resource inherits it only for a volume that would stop the removal`;
+function strandingWarning({ inputs, isDryRun = false }: Subject, { what: loss, volume }: VolumeLoss): string {
+    const what = isDryRun ? "the removal would strand data" : "the removal strands data";
+    if (!volume.isLocal || volume.isMovable !== true || !ignoresMove(inputs.drain, volume.subject))
+        return formatMessage({ what, evidence: loss });
+    const note = `The remaining nodes' "move" rule is ignored, because a deleted resource inherits it only for a volume that would stop the removal.`;
+    const advice = `To move the volume, also set \`drain.protection: "strict"\` on a ${nodeKindOf(inputs.role)} that remains.`;
     // In the real run, it is too late for advice.
-    return isDryRun === true
-        ? `${note}. To move the volume, also set \`drain.protection: "strict"\` on a ${nodeKindOf(inputs.role)} that remains`
-        : note;
+    return formatMessage({ what, evidence: [loss, note], advice: isDryRun ? advice : undefined });
 }
 
 /** For a loss that a dry run has let pass. The preview fails once it knows that the run does not lift the obstacle. */
@@ -131,12 +162,15 @@ export function toRunObstacle(operation: Subject, loss: Loss): RefusedObstacle |
     const obstacle = isVolumeLoss(loss) ? loss.volume.obstacle : undefined;
     if (obstacle?.outlastsRun !== true || !isUndecided(operation, loss)) return undefined;
     const { wipedNodes: nodes = [] } = obstacle;
-    const what = `the removal of ${operation.nodeName} is blocked, and no step of this run changes that: ${loss.what}`;
-    const refusal = { ...refuse(what, [], "workloads"), advice: adviceFor(operation, [loss]).join(" ") };
+    const what = `the removal of ${operation.nodeName} is blocked, and no step of this run changes that`;
+    const refusal = { ...refuse(what, [loss.what], "workloads"), advice: adviceFor(operation, [loss]).join("\n") };
     return { nodes, tolerated: nodes.length - 1, refusal };
 }
 
 /** The warning for a dry run that does not know the kind of the removal, or its `drain.protection`. */
 export function dryRunStrandingWarning(description: string): string {
-    return `a removal would strand data: ${description}; by default, a replacement is refused unless a new Node can use it`;
+    return formatMessage({
+        what: "a removal would strand data",
+        evidence: [description, "By default, a replacement is refused unless a new Node can use it."],
+    });
 }

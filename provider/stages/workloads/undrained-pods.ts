@@ -1,3 +1,4 @@
+import { formatMessage } from "../../basics/message";
 import { checkOrWarn } from "../../basics/best-effort";
 import { shortList } from "../../basics/text";
 import { qualifiedName } from "../../model/drains/workloads";
@@ -15,6 +16,9 @@ export async function warnOfUndrainedPods({ cluster, inputs, nodeName, log }: Op
     if (running.length === 0) return;
     const cause = inputs.drain.enabled ? "its kubelet is down" : "`drain.enabled` is false";
     log.warn(
-        `Node ${nodeName} is erased without a drain, because ${cause}. These pods stop regardless of disruption budgets: ${shortList(running)}`,
+        formatMessage({
+            what: `Node ${nodeName} is erased without a drain, because ${cause}`,
+            evidence: `These pods stop regardless of disruption budgets: ${shortList(running)}`,
+        }),
     );
 }
