@@ -164,7 +164,7 @@ describe("pulumi-mke restore", function () {
         lose("c1", "c2");
         sim.getHost("c3").files.write(KEY, "rotated", 0o640);
         const run = (): Promise<Ended> => restore("c3", [...gone("c1", "c2"), ...confirmed()]);
-        await assertUnchanged(run, 3, /would overwrite files that pulumi-mke did not create: \/etc\/k0s\/encryption/);
+        await assertUnchanged(run, 3, /would overwrite files that pulumi-mke did not create\s+\/etc\/k0s\/encryption/);
     });
 
     for (const [user, group, expected] of [

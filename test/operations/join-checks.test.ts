@@ -118,7 +118,7 @@ describe("the checks of a join", function () {
         };
         assert.equal(await plan(), "join");
         assert.match(await plan({ preflight: { minCpus: 64 } }), /^CPUs: \d+ found/);
-        assert.match(await plan(auditPolicy("/etc/k0s/typo.yaml")), /exist neither .*typo\.yaml/);
+        assert.match(await plan(auditPolicy("/etc/k0s/typo.yaml")), /exist neither .*\s+.*typo\.yaml/);
         const { address } = sim.addHost("c4", { address: "10.77.0.14", clockSkew: 3600 });
         assert.match(await plan({ host: address, connection: sim.connectionArgs("c4") }), /^its clock is \d+ s ahead/);
     });

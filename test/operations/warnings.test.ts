@@ -83,7 +83,7 @@ describe("an operation", () => {
         const log = await captureLog(() => TestCluster.providerFor("c3").delete(id, outs));
         assert.match(
             log.join("\n"),
-            /warning: .* still used by DaemonSet cilium \(KUBERNETES_SERVICE_HOST\)[^]*leaving etcd/,
+            /warning: .* still used by .*\s+DaemonSet cilium \(KUBERNETES_SERVICE_HOST\)[^]*leaving etcd/,
         );
     });
 

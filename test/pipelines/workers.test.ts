@@ -221,7 +221,7 @@ describe("removing a worker", () => {
             await assert.rejects(remove(world), { name: "LockError" });
             assert.deepEqual(callsStartingWith(world.calls.slice(writes), "w1 service", "kube delete", "w1 reset"), []);
             assert.deepEqual(callsStartingWith(world.calls, "kube setUnschedulable w1 false"), []);
-            assert.match(world.lines.join("\n"), /w1 could not be returned to service: holding the lock/);
+            assert.match(world.lines.join("\n"), /w1 could not be returned to service\s+holding the lock/);
         });
     });
 

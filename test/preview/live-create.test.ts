@@ -53,7 +53,7 @@ describe("the live preview of a new node", () => {
         scene.newRun();
         const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/typo.yaml" } } } };
         scene.host("c2");
-        assert.match(await scene.preview("c2", { k0sConfig }), /^c2: warning: .* exist neither .*typo\.yaml/m);
+        assert.match(await scene.preview("c2", { k0sConfig }), /^c2: warning: .* exist neither .*\s+.*typo\.yaml/m);
     });
 
     it("fails for a flag that k0s does not have", async () => {

@@ -85,7 +85,7 @@ describe("the live preview of a replacement", () => {
         addDatabase(scene.sim, "w1", 2);
         const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
-        assert.match(output, /^w1: warning: the removal would strand data: volume disk .*pod shop\/db-0/m);
+        assert.match(output, /^w1: warning: the removal would strand data\s+volume disk .*pod shop\/db-0/m);
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
     });
 
@@ -105,7 +105,7 @@ describe("the live preview of a replacement", () => {
         });
         const output = await scene.preview("w1", { labels, host: scene.host("w2") });
         assert.match(output, /^w1: live: the removal of \S+ passes its other checks/m);
-        assert.match(output, /^w1: warning: the removal is refused unless this changes first: volume disk/m);
+        assert.match(output, /^w1: warning: the removal is refused unless this changes first\s+volume disk/m);
     });
 
     it("only warns about a machine that changed triggers may replace", async () => {
@@ -191,7 +191,7 @@ describe("the live preview of an update", () => {
             /^c1: live: applies `k0sConfig` to c1 .*not checked: `files`, manifests, files that k0s\.yaml refers to/,
         );
         scene.newRun();
-        assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files: \/etc\/audit\.yaml/);
+        assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files\s+\/etc\/audit\.yaml/);
     });
 
     it("fails for a budget that holds an upgrade's drain, whatever `drain.onFailure` is", async () => {

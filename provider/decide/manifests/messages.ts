@@ -22,7 +22,7 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     const moved = stacks.flatMap(({ plan }) => plan.moved);
     if (moved.length > 0)
         return {
-            what: "k0s would delete objects that move to another stack",
+            what: "k0s would delete objects in a move to another stack",
             output: describeObjects(moved),
             advice: describeSafeMove(moved),
             topic,

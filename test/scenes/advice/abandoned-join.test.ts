@@ -19,12 +19,13 @@ describeScenes("the advice beside an abandoned join", __filename, [
         async play(scene) {
             await abandonW2(scene);
             scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w2"], volume: "local" });
-            const advice = /declare this node again, put (.*) first in its `drain.rules`, .* and drop the node/;
+            const advice =
+                /declare this node again, put this rule first in its `drain.rules`, .* and drop the node:\n +(.*)/;
             assert.match(await scene.preview(), advice);
             const errors = await scene.tryUp();
             assert.doesNotMatch(errors, /revert the change/);
             const [, rule = ""] = advice.exec(errors) ?? assert.fail(errors);
-            const rules = [JSON.parse(rule.replaceAll("`", "").replace(/(\w+): /g, '"$1": ')) as object];
+            const rules = [JSON.parse(rule.replace(/(\w+): /g, '"$1": ')) as object];
             await scene.up({ ...WITH_W2, per: { w2: { drain: { rules } } } });
             await scene.up();
             assert.deepEqual(scene.erased, ["w2"]);

@@ -83,7 +83,7 @@ const pinnedAddress: SceneCase[] = [
         async play(scene) {
             pointCni(scene, C1);
             await scene.preview(NEW_HOSTS);
-            assert.match(scene.warnings, /the removal is refused unless this changes first: .* DaemonSet cilium/);
+            assert.match(scene.warnings, /the removal is refused unless this changes first\s+.* DaemonSet cilium/);
             await assertKeepsC1(scene, NEW_HOSTS, PINNED);
             pointCni(scene, BALANCER_ADDRESS);
             await assertReplaces(scene, NEW_HOSTS);
@@ -137,7 +137,7 @@ const pinnedAddress: SceneCase[] = [
             pointCni(scene, C1);
             assert.match(await assertKeepsC1(scene, NEW_HOSTS, PINNED), /set `allowStrandedWorkers: true`/);
             await assertReplaces(scene, { ...NEW_HOSTS, per: { c4: ACCEPTED } });
-            assert.match(scene.warnings, /still used by DaemonSet cilium/);
+            assert.match(scene.warnings, /still used by .*\s+DaemonSet cilium/);
         },
     },
     {

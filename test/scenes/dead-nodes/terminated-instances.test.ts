@@ -111,7 +111,7 @@ describeScenes("the Nodes of terminated instances", __filename, [
             await scene.wait(60);
             const broken = withSpec({ network: { kubeProxy: { extraArgs: { broken: "true" } } } });
             assert.equal(await scene.preview(broken), "");
-            assert.match(String(scene.log), /is rolled back if silent Nodes \(a\) pause/);
+            assert.match(String(scene.log), /is rolled back if silent Nodes pause.*\s+silent: a\n/);
             assert.match(await scene.tryUp(broken), /kube-proxy has not rolled out/);
             assert.deepEqual(holdersOf(scene, "broken"), []);
         },

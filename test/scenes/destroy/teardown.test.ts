@@ -149,7 +149,7 @@ describeScenes("a destroy", __filename, [
         async play(scene) {
             scene.apps.add(DB);
             const errors = await scene.destroy({ parallel: 1 });
-            assert.match(errors, /stops before it erases w1, because .*data-db-0[^]*ACCEPT_DEGRADED=w2 </);
+            assert.match(errors, /stops before it erases w1, because .*\s+.*data-db-0[^]*ACCEPT_DEGRADED=w2 </);
             assert.match(errors, /a node that (stays|this run does not remove)/);
             assert.deepEqual([scene.erased, scene.usable], [[], ["w1", "w2"]]);
             assert.equal(await scene.destroy({ env: { PULUMI_MKE_ACCEPT_DEGRADED: "w2" } }), "");

@@ -62,7 +62,7 @@ describeScenes("the revert of a removal that was killed after its drain", __file
             assert.match(error, /it cannot join again.*data-db-0[^]*Back the data up/);
             assert.deepEqual(scene.erased, []);
             assert.equal(await scene.preview({}, advisedOverride(error)), "");
-            assert.match(scene.warnings, /loses data.*data-db-0/);
+            assert.match(scene.warnings, /loses data.*\s+.*data-db-0/);
             await scene.up({}, advisedOverride(error));
             assert.deepEqual(scene.usable, ["c1", "c2"]);
         },

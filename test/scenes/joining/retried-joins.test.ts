@@ -250,7 +250,7 @@ describeScenes("a retried join", __filename, [
             assert.deepEqual([files.text(FILE), scene.erased], ["old", []]);
             // The hook could create the file.
             await scene.up(withW2({ installFlags, hooks: { beforeAdd: ["echo prepare"] } }));
-            assert.match(scene.warnings, /missing files.*dropped.conf \(--resolv-conf\)/);
+            assert.match(scene.warnings, /missing files.*\s+.*dropped.conf \(--resolv-conf\)/);
         },
     })),
 ]);

@@ -60,7 +60,7 @@ describe("removing a worker", () => {
         sim.addPod("w1", { name: "static", namespace: "kube-system", mirror: true });
         await assert.rejects(remove("w1"), (error: Error) => {
             for (const part of [
-                /3 pods left: shop\/db, shop\/hooked, shop\/queue;/,
+                /3 pods left: shop\/db, shop\/hooked, shop\/queue\n/,
                 /held by a disruption budget: shop\/db \(The disruption budget db needs 1 healthy pods and has 1 currently\)/,
                 /eviction fails: shop\/hooked \(Internal error occurred: failed calling webhook "guard\.example\.com"/,
                 /waiting for finalizers: shop\/queue \(example\.com\/drained\)/,

@@ -85,7 +85,7 @@ describeScenes("the objects of manifests", __filename, [
         "a manifest that its entry created is deleted with a warning, also on new controllers",
         async (scene, stacks) => {
             const warning =
-                /warning.*k0s DELETES the objects of platform\/shop.yaml.*\nThey include.*: Namespace shop$/m;
+                /warning.*k0s DELETES the objects of platform\/shop.yaml.*\n +They include.*: Namespace shop$/m;
             await scene.up({ plane: withFile("platform/shop", `${namespaces("shop")}---\n${SETTINGS}`) });
             await scene.up({ cp: REPLACED, plane: withFile("platform/shop", `${namespaces("shop")}---\n${SETTINGS}`) });
             for (const preview of ["live", "offline"] as const) {
@@ -123,13 +123,13 @@ describeScenes("the objects of manifests", __filename, [
             await breakShop(scene);
             assert.match(
                 await scene.tryUp({ plane: declaring("apps/shop") }),
-                /k0s would delete Namespace shop in a move/,
+                /k0s would delete objects in a move.*\s+Namespace shop$/m,
             );
             assert.deepEqual(stacks.pruned, []);
             await scene.up();
             assert.match(
                 scene.log.join("\n"),
-                /warning: k0s DELETES the objects of .*\nThey include.*: Namespace shop$/m,
+                /warning: k0s DELETES the objects of .*\n +They include.*: Namespace shop$/m,
             );
         },
     ),
@@ -191,7 +191,10 @@ describeScenes("the objects of manifests", __filename, [
             await scene.wait(5);
             const moved = { plane: withFile("apps/shop", content) };
             const errors = await scene.tryUp(moved);
-            assert.match(errors, /k0s would delete Namespace shop, ConfigMap default\/settings in a move/);
+            assert.match(
+                errors,
+                /k0s would delete objects in a move.*\s+Namespace shop, ConfigMap default\/settings$/m,
+            );
             assert.deepEqual(
                 ALL.split(" ").flatMap((host) => filesOn(scene, host, "apps")),
                 [],
@@ -218,7 +221,7 @@ describeScenes("the objects of manifests", __filename, [
         await scene.up({ plane: withFile("platform/shop", namespaces("shop", "tools")) });
         await scene.wait(5);
         const errors = await scene.tryUp({ plane: declaring("platform/shop", "apps/tools") });
-        assert.match(errors, /k0s would delete Namespace tools in a move/);
+        assert.match(errors, /k0s would delete objects in a move.*\s+Namespace tools$/m);
         assert.deepEqual(stacks.pruned, []);
     }),
     withStacks(

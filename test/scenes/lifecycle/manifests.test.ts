@@ -95,7 +95,7 @@ describeScenes("manifests", __filename, [
             writeManifest(scene.sim, "c4", "platform/shop", `# from the image\n${namespaces("shop")}`);
             await scene.refresh();
             assert.equal(
-                scene.warnings.match(/manifests differ.*platform\/billing.yaml is missing on \S+ and /g)?.length,
+                scene.warnings.match(/manifests differ.*\s+platform\/billing.yaml is missing on \S+ and /g)?.length,
                 1,
             );
             await scene.up({ cp: "c1 c2 c3=c4" });

@@ -11,7 +11,7 @@ describeScenes("the live preview of a rebuild", __filename, [
             await scene.wait(120);
             await scene.refresh();
             assert.equal(await scene.preview(), "");
-            assert.match(scene.warnings, /rebuild loses data.*data-db-0/);
+            assert.match(scene.warnings, /rebuild loses data.*\s+.*data-db-0/);
         },
     },
 ]);

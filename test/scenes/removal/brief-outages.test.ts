@@ -107,7 +107,7 @@ describeScenes("a node that is briefly down", __filename, [
             makeNotReady(scene, "w1", 3600);
             await scene.up(SHRUNK);
             assert.equal(scene.log.filter((line) => line.includes("has only just become NotReady")).length, 1);
-            assert.match(scene.warnings, /strands data.*data-db-0/);
+            assert.match(scene.warnings, /strands data.*\s+.*data-db-0/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },

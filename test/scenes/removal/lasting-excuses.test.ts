@@ -40,7 +40,7 @@ describeScenes("a fault of the old node", __filename, [
         async play(scene) {
             const agent = await addAgent(scene);
             const error = await replaceWith(scene, after, () => makeUnready(scene, agent, "w1", seconds));
-            assert.match(error, /w2 cannot do its work yet.*agent/);
+            assert.match(error, /w2 cannot do its work yet.*\s+.*agent/);
             assert.deepEqual(scene.erased, []);
         },
     })),

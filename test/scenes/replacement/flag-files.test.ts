@@ -67,7 +67,7 @@ describeScenes("the files that a flag names", __filename, [
             await scene.preview({ args: { pool: { installFlags } } });
             assert.match(scene.warnings, MISSING);
             await scene.up({ args: { pool: { installFlags } } });
-            assert.match(scene.warnings, /missing files, .*\/etc\/kubernetes\/ecr .*\/opt\/plugins /);
+            assert.match(scene.warnings, /missing files, .*\s+.*\/etc\/kubernetes\/ecr .*\/opt\/plugins /);
             const files = { [CONFIG]: { content: "a" }, [PLUGIN]: { content: "b" } };
             await scene.up({ args: { pool: { installFlags, files, restartTriggers: ["1"] } } });
             assert.doesNotMatch(scene.warnings, MISSING);

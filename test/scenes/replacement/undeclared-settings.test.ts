@@ -306,7 +306,7 @@ describeScenes("a node's undeclared settings", __filename, [
             await scene.up(workers("w3 w2"));
             assert.match(
                 scene.warnings,
-                /its successor w3 lacks what the program does not declare: label example.com\/edge\. /,
+                /its successor w3 lacks what the program does not declare\s+label example.com\/edge\nTo keep/,
             );
         },
     },

@@ -155,7 +155,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             const attempt = { hosts: ["c1"], on: "c4" };
             await recovery.assertRefused(
                 attempt,
-                /would overwrite files that pulumi-mke did not create: \S+bundle.tar/,
+                /would overwrite files that pulumi-mke did not create\s+\S+bundle.tar/,
             );
 
             files.write(`${IMAGES}/bundle.tar`, K0S_VERSION);

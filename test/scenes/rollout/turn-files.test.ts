@@ -34,7 +34,7 @@ describeScenes("an update of files", __filename, [
             const host = scene.sim.getHost("c1");
             await scene.up({ plane: { files, k0sConfig } });
             for (const plane of [{ k0sConfig }, { k0sConfig, restartTriggers: [1] }])
-                assert.match(await scene.tryUp({ plane }), /still needs: .*audit.yaml[^]*Nothing was changed/);
+                assert.match(await scene.tryUp({ plane }), /still needs\s+.*audit.yaml[^]*Nothing was changed/);
             assert.ok(host.files.exists(POLICY));
             await scene.up({ plane: { k0sConfig: withArgument("audit-policy-file", "") } });
             assert.ok(!host.files.exists(POLICY));

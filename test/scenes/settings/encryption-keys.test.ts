@@ -175,7 +175,7 @@ describeScenes("a change of the encryption keys", __filename, [
                 /identity is dropped, but is used by \d+ stored[^]*last provider/,
             );
             await scene.up(withKeys([KEY1, PLAIN]));
-            assert.match(scene.warnings, /aescbc:key1 is the first key for secrets, but is not loaded on c\d, c\d:/);
+            assert.match(scene.warnings, /aescbc:key1 is the first key for secrets, but is not loaded on c\d, c\d\n/);
         },
     },
     {

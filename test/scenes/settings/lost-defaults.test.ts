@@ -56,7 +56,7 @@ describeScenes("a pool that does not inherit its controllers' defaults", __filen
             };
             assert.equal((await up(["w1", "w2"])).match(WARNING)?.length, 1);
             scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
-            assert.match(await up(["w2"]), /it stays in the cluster, because volume/);
+            assert.match(await up(["w2"]), /it stays in the cluster, because data .*\s+volume/);
             await up(["w2"], { protection: "standard" });
             assert.deepEqual(scene.erased, ["w1"]);
         },

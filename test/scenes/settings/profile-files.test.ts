@@ -17,7 +17,7 @@ describeScenes("a file that a worker profile names", __filename, [
                 { plane: { ...plane, files: resolvFile } },
                 { args: { pool: { files: resolvFile } } },
             ])
-                assert.match(await scene.tryUp({ plane, ...holder }), /still needs: .*resolv.conf/);
+                assert.match(await scene.tryUp({ plane, ...holder }), /still needs\s+.*resolv.conf/);
             await scene.up({ plane: withProfile("default", { resolvConf: "" }) });
             assert.ok(scene.sim.hosts.every(({ files }) => !files.exists(RESOLV)));
         },
@@ -46,7 +46,7 @@ describeScenes("a file that a worker profile names", __filename, [
             const plane = withProfile("default", { resolvConf: RESOLV, tlsCertFile: CERT });
             await scene.up({ plane });
             await scene.up({ cp: "c1 c2 c3", pools: { pool: "w1" }, plane });
-            assert.match(scene.warnings, /missing files.*serving.crt/);
+            assert.match(scene.warnings, /missing files.*\s+.*serving.crt/);
             assert.deepEqual(
                 ["c2", "c3", "w1"].map((name) => [filesOf(name).text(RESOLV), filesOf(name).exists(CERT)]),
                 [
@@ -63,7 +63,7 @@ describeScenes("a file that a worker profile names", __filename, [
         async play(scene) {
             await scene.up({ plane: { files: resolvFile, ...withProfile("default", { resolvConf: RESOLV }) } });
             await scene.refresh();
-            assert.equal(scene.warnings.match(/missing files.*resolv.conf/g)?.length, 1);
+            assert.equal(scene.warnings.match(/missing files.*\s+.*resolv.conf/g)?.length, 1);
         },
     },
 ]);

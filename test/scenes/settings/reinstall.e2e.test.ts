@@ -46,7 +46,7 @@ describeEngine("other settings for nodes that run", (start) => {
         const missing = program({ installFlags: FLAGS, taints: ["a:NoSchedule"] }, { k0sConfig: audit });
         await assert.rejects(
             engine.up(missing),
-            /missing files: \/etc\/k0s\/none\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)[^]*runbook\.md#k0s-settings/,
+            /missing files\s+\/etc\/k0s\/none\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)[^]*runbook\.md#k0s-settings/,
         );
         assert.deepEqual(writesIn(sim, settled), []);
     });

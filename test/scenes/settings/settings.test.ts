@@ -387,7 +387,7 @@ describeScenes("changed k0s settings", __filename, [
             assert.equal(await restartsDuring(scene, () => scene.up(withSpec(PROFILE))), "c1");
             assert.match(
                 scene.warnings,
-                /w1, w2 must load spec.workerProfiles\[default\]: change their `restartTriggers`/,
+                /w1, w2 must load spec.workerProfiles\[default\]\nChange their `restartTriggers`/,
             );
             await scene.refresh();
             assert.deepEqual(storedDrift(scene), []);

@@ -13,7 +13,7 @@ const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { d
 const SHRUNK = { pools: { pool: "- w2" } };
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1"], volume: "local", readiness: "probe" };
 const PAIR: AppOptions = { ...DB, on: ["w1", "w2"] };
-const STAYS = /it stays in the cluster, because volume .*data-db-0.* exists only on Node/;
+const STAYS = /it stays in the cluster, because data .*\s+volume .*data-db-0.* exists only on Node/;
 const WAIVER = { env: { PULUMI_MKE_ACCEPT_DEGRADED: "w1" } };
 const MOVE = { rules: [{ namespace: "default", selector: "app=db", volumes: "move" }] } as const;
 
@@ -48,7 +48,7 @@ describeScenes("a broken node with a local volume", __filename, [
             assert.match(error, STAYS);
             assert.deepEqual(scene.erased, []);
             await scene.up(SHRUNK, advisedOverride(error));
-            assert.match(scene.warnings, /strands data.*data-db-0/);
+            assert.match(scene.warnings, /strands data.*\s+.*data-db-0/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },
@@ -59,7 +59,7 @@ describeScenes("a broken node with a local volume", __filename, [
             await stopK0s(scene, "w1", PAIR);
             assert.equal(await scene.preview(shrunkWith(drain)), "");
             await scene.up(shrunkWith(drain));
-            assert.match(scene.warnings, /strands data.*data-db-0/);
+            assert.match(scene.warnings, /strands data.*\s+.*data-db-0/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     })),

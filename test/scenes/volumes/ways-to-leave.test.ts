@@ -199,7 +199,7 @@ function toScene(title: string, way: Way, hasRule: boolean): SceneCase {
             const errors = await way.leave(scene);
             assert.match(errors, outcome === "refused" ? /data-db-0.* exists only on Node w1/ : /^$/);
             if (outcome === "given up") {
-                assert.match(scene.warnings, /strands data.*data-db-0/);
+                assert.match(scene.warnings, /strands data.*\s+.*data-db-0/);
                 return;
             }
             await scene.wait(90);

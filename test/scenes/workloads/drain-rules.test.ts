@@ -20,7 +20,7 @@ const replacing = (drain: DrainArgs = {}) => ({ pools: { pool: "w4 w2" }, all: {
 const custom = (kind: string) => ({ kind: "Custom", owner: { apiVersion: "example.com/v1", kind } }) as const;
 
 function printedRules(error: string): DrainRule[] {
-    return [...error.matchAll(/`(\{ namespace.*?\})`/g)].map(([, text = ""]) => parse(text) as DrainRule);
+    return [...error.matchAll(/^ +(\{ namespace.*\}),?$/gm)].map(([, text = ""]) => parse(text) as DrainRule);
 }
 
 function namesIn({ sim }: Scene, pattern: RegExp): string[] {

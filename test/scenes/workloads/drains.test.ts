@@ -136,7 +136,7 @@ describeScenes("a drain", __filename, [
             scene.apps.label("w2", { gpu: "true" }, 45);
             scene.apps.add({ name: "driver", kind: "DaemonSet", nodeSelector: { gpu: "true" } });
             scene.sim.getHost("w2").missingImages.add("driver");
-            assert.match(await scene.tryUp({ pools: { pool: "w2" } }), /w2 cannot do its work yet.*driver/);
+            assert.match(await scene.tryUp({ pools: { pool: "w2" } }), /w2 cannot do its work yet.*\s+.*driver/);
         },
     },
 ]);

@@ -140,7 +140,7 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         async play(scene) {
             scene.apps.add(DB);
             await scene.up({ pools: { other: "w2" }, all: withRules(MOVE) });
-            assert.match(scene.warnings, /the removal strands data.*"move" rule is ignored/);
+            assert.match(scene.warnings, /the removal strands data\s+.*\s+.*"move" rule is ignored/);
         },
     },
     {
@@ -150,7 +150,10 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
             const db = scene.apps.add(DB);
             const standard = { drain: { protection: "standard" as const, rules: [MOVE] } };
             assert.equal(await scene.preview({ ...WITHOUT_W1, args: { pool: standard } }), "");
-            assert.match(scene.warnings, /rule is ignored.*set `drain.protection: "strict"` on a worker that remains/);
+            assert.match(
+                scene.warnings,
+                /rule is ignored.*\n.*set `drain.protection: "strict"` on a worker that remains/,
+            );
             const strict = { drain: { ...standard.drain, protection: "strict" as const } };
             await scene.up({ ...WITHOUT_W1, args: { pool: standard }, per: { w3: strict } });
             assertMoved(scene, db);
@@ -191,7 +194,7 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
             const db = scene.apps.add(DB);
             assert.match(await runWithLate(scene, "preview", { pools: {} }, WITHOUT_W1), SAME_COMMIT);
             assert.equal(await runWithLate(scene, "preview", { pools: {} }, deleteW1(MOVE)), "");
-            assert.match(scene.warnings, /data-db-0.*would be moved if the remaining nodes/);
+            assert.match(scene.warnings, /unless the remaining nodes have a "move" rule.*\s+.*data-db-0/);
             assert.equal(await runWithLate(scene, "up", { pools: {} }, deleteW1(MOVE)), "");
             assertMoved(scene, db);
         },

@@ -164,7 +164,7 @@ describe("the files a joining controller needs", () => {
         given.files.set(POLICY, "of somebody");
         await refused(
             given,
-            /differ from those on 10\.0\.0\.1, and pulumi-mke did not create them: \/etc\/k0s\/audit-policy\.yaml/,
+            /differ from those on 10\.0\.0\.1, and pulumi-mke did not create them\s+\/etc\/k0s\/audit-policy\.yaml/,
         );
         const k0sConfig = withArgs({ "audit-policy-file": POLICY }) as Record<string, unknown>;
         const chosen = world({ inputs: { k0sConfig } });

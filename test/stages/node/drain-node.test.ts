@@ -318,7 +318,7 @@ describe("draining a node", () => {
         const world = draining([pod("db")], { onFailure: "continue" }, { evict: blocked });
         assert.match(
             warningOf(await drain(world, 0)),
-            /^warning: drain incomplete, removing the node anyway \(drain\.onFailure is continue\): .*held by a disruption budget: shop\/db/,
+            /^warning: drain incomplete, removing the node anyway \(drain\.onFailure is continue\)\s+.*held by a disruption budget: shop\/db/,
         );
     });
 

@@ -104,7 +104,7 @@ describe("volumes of a node that is removed", () => {
     it("are reported without a wait if their pod could not be evicted", async () => {
         const world = withVolume({ usedBy: "StatefulSet" });
         await wait(world);
-        assert.match(await warningsOnDelete(world), /still attached to Node c3: pv-data\./);
+        assert.match(await warningsOnDelete(world), /still attached to Node c3\s+pv-data\n/);
     });
 
     it("are all reported for a dead node, with the command that frees them", async () => {

@@ -272,16 +272,16 @@ describe("validating changed settings with k0s", () => {
         made.files.delete("/etc/k0s/audit.yaml");
         await refusedAndUntouched(
             made,
-            /missing files: \/etc\/k0s\/audit\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/,
+            /missing files\s+\/etc\/k0s\/audit\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/,
         );
         made.files.set("/etc/k0s/audit.yaml", "plugins: [{configuration: {kubeConfigFile: /etc/k0s/inner.conf}}]");
-        await refusedAndUntouched(made, /missing files: \/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);
+        await refusedAndUntouched(made, /missing files\s+\/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);
     });
 
     it("is not attempted if a removed setting falls back to another controller's file", async () => {
         const spec = { api: { extraArgs: { "audit-policy-file": "/etc/k0s/theirs.yaml" } } };
         const made = controller("", { inputs: {}, config: { spec } });
         made.files.set("/etc/k0s/k0s.yaml", JSON.stringify(k0sConfig));
-        await refusedAndUntouched(made, /missing files: \/etc\/k0s\/theirs\.yaml \(spec\.api/);
+        await refusedAndUntouched(made, /missing files\s+\/etc\/k0s\/theirs\.yaml \(spec\.api/);
     });
 });

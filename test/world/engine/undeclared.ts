@@ -21,7 +21,7 @@ export function label(scene: Scene, names: string, labels: Record<string, string
 
 /** Evaluates the first inputs that the text offers. `readSource` stands for the copy of a file into the project. */
 export function pasted(text: string, readSource = (_path: string) => ""): SharedInputs {
-    const [, code] = /add to the inputs of [^`]*`([^`]+)`/.exec(text) ?? assert.fail(`no inputs to paste in: ${text}`);
+    const [, code] = /add to the inputs of .*:\n +(.+)/.exec(text) ?? assert.fail(`no inputs to paste in: ${text}`);
     const config = { requireSecret: (name: string) => `value of ${name}` };
     const inputs = JSON.parse(
         runInNewContext(`JSON.stringify({ ${code ?? ""} })`, { config }) as string,

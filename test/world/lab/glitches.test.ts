@@ -52,7 +52,7 @@ describeOnOwnLab("glitches", { controllers: [c1, c2] }, (lab) => {
         await waitForOutput(120, c1, "k0s kubectl get node w1 --no-headers", /NotReady/);
         await sleep(BROKEN_AFTER_MS);
         const error = await lab().failingUp(nodes([c1, c2], [w2]));
-        assert.match(error, /it stays in the cluster, because volume db .* exists only on Node w1/);
+        assert.match(error, /it stays in the cluster, because data .*\s+volume db .* exists only on Node w1/);
         assert.doesNotMatch(lab().output, /Node w1 has only just become NotReady/);
         await runOn(w1, `kill -CONT ${KUBELET}`);
         await eventually(120, async () => assert.deepEqual(await nodesOfReady("db"), ["w1"]));

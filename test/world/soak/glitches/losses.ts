@@ -90,7 +90,7 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         prepare: running(database("w2")),
         edit: { pools: {} },
         command: (scene) => scene.destroy({ targets: ["w1", "w2"], parallel: 1 }),
-        refusal: /stops before it erases w1, because .*data-db-0/,
+        refusal: /stops before it erases w1, because .*\s+.*data-db-0/,
     },
     "zonal-volume": {
         start: TWO_WORKERS,

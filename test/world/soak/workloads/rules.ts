@@ -49,6 +49,6 @@ export function deployWithRules(
 
 /** Returns the rules for volumes that the errors tell the user to paste, by their text. */
 export function advisedRules(errors: string): Map<string, DrainRule> {
-    const texts = errors.match(/\{ namespace: [^`]* volumes: "(move|recreate)"[^`]*\}/g) ?? [];
+    const texts = errors.match(/\{ namespace: .* volumes: "(move|recreate)".*\}/g) ?? [];
     return new Map(texts.map((text) => [text, parse(text) as DrainRule]));
 }
