@@ -15,7 +15,7 @@ export const SUMMARY_LIMIT = 160;
 const SHORTEST_SUMMARY = 60;
 
 /** Where a summary may end, best first. The rest of the line starts after the match. */
-const BREAKS = [/(?<=\.) (?=[A-Z`])/g, /; |(?<=:) /g, / (?=\()|(?<=,) /g, / /g];
+const BREAKS = [/(?<=\.) (?=[A-Z`])/g, /; /g, / (?=\()/g, /(?<=:) /g, /(?<=,) /g];
 
 /** Text that is printed line by line. Undefined and empty entries are left out. */
 export type Lines = string | undefined | readonly Lines[];
@@ -57,11 +57,19 @@ export function fitSummary(text: string, suffix = ""): string {
 function breakLine(line: string, limit: number): [string, ...string[]] {
     if (line.length <= limit) return [line];
     for (const pattern of BREAKS) {
-        const match = [...line.matchAll(pattern)].findLast(({ index }) => index >= SHORTEST_SUMMARY && index <= limit);
+        const match = [...line.matchAll(pattern)].findLast(
+            ({ index }) => index >= SHORTEST_SUMMARY && index <= limit && !isInParentheses(line, index),
+        );
         if (match !== undefined) return [line.slice(0, match.index), line.slice(match.index + match[0].length)];
     }
     const space = line.lastIndexOf(" ", limit);
     return space > 0 ? [line.slice(0, space), line.slice(space + 1)] : [line];
+}
+
+/** Parentheses hold quoted errors, which have punctuation of their own. */
+function isInParentheses(line: string, index: number): boolean {
+    const before = line.slice(0, index);
+    return before.split("(").length > before.split(")").length;
 }
 
 function splitLines(lines: Lines): string[] {

@@ -2,6 +2,7 @@
  * An uncordon helps only Pending pods. A pod that is bound to a successor on which it cannot start stays there, so after
  * a failed replacement it is deleted while the successors are tainted.
  */
+import { adviceToPaste } from "../basics/message";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
 import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { selectCandidates, servingPods } from "../decide/workloads/put-back";
@@ -60,7 +61,7 @@ function describeLeft({ workload, pods, problem, misfit }: StuckWorkload, nodeNa
     const command = `kubectl delete pod -n ${workload.namespace} ${pods.map(({ name }) => name).join(" ")}`;
     return [
         { effect: `${problem}, and stays down, because only pods on new Nodes are put back.` },
-        `To move it, cordon the Nodes that cannot run it, run \`${command}\`, and uncordon them.`,
+        adviceToPaste("To move it, cordon the Nodes that cannot run it, run this command, and uncordon them:", command),
     ];
 }
 

@@ -247,7 +247,7 @@ describe("an entry in MkeConfig with a public address", () => {
 
     it("that matches no Node holds back only an existing node of its role, until the advice is followed", () => {
         const change = planHostAddition(hosts, known([]));
-        assert.match(change.kind === "nothing" ? change.reason : "", /: 203.0.113.3\. Set `privateAddress: 10.0.0.3`/);
+        assert.match(change.kind === "nothing" ? change.reason : "", /\n +203.0.113.3\nSet `privateAddress: 10.0.0.3`/);
         const corrected = [{ ...entry(PUBLIC), privateAddress: "10.0.0.3" }];
         assert.deepEqual(planHostAddition(corrected, known([])), { kind: "nothing", reason: "listed already" });
         assert.equal(planHostAddition(hosts, { ...known([]), isNew: true }).kind, "patch");

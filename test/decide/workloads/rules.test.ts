@@ -22,7 +22,7 @@ describe("drain rules", () => {
             formatRule({ namespace: "shop", labels }, 'volumes: "discard"');
         assert.match(suggest({ role: "agent" }), /selector: "role=agent"/);
         assert.match(suggest({ app: "db", role: "agent", "pod-template-hash": "1" }), /selector: "app=db,role=agent"/);
-        assert.doesNotMatch(suggest({}), /namespace/);
+        assert.match(suggest({}), /selector: "<a label that you add to the pod>"/);
     });
 
     it("take each field from the first matching rule that sets it, and the older settings last", () => {

@@ -56,7 +56,7 @@ describe("files of the program", function () {
         files.write(KEY, "theirs", 0o644);
         const refused = world.create("w1", { files: { [KEY]: { content: "ours" } } });
         await assert.rejects(refused, (error: Error & { id?: string }) => {
-            assert.match(error.message, /did not create\s+\/etc\/app\/key\n.*Nothing was changed/);
+            assert.match(error.message, /did not create\s+\/etc\/app\/key\n[^]*Nothing was changed/);
             assert.equal(error.id, undefined);
             return true;
         });

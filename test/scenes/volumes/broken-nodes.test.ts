@@ -155,7 +155,10 @@ describeScenes("a broken node with a local volume", __filename, [
             const db = await stopK0s(scene, "c3", { ...DB, on: ["c3"] });
             assert.match(await scene.preview({ cp }), /first remove it in a run that adds no controller/);
             assert.match(await scene.tryUp({ cp }), /first remove it in a run that adds no controller/);
-            assert.match(await scene.preview({ cp: "c1 c2" }), /"move" }` to `drain.rules` of every controller that/);
+            assert.match(
+                await scene.preview({ cp: "c1 c2" }),
+                /add to `drain.rules` of every controller that.*\n.*"move" }/,
+            );
             await scene.up({ cp: "c1 c2", plane: { drain: MOVE } });
             await scene.up({ cp, plane: { drain: MOVE } });
             assert.deepEqual([scene.erased, db.serving, db.claims.contents.staleReads], [["c3"], 1, []]);

@@ -135,7 +135,7 @@ describeScenes("drain.rules", __filename, [
             const error = await scene.tryUp(
                 replacing({ timeout: 5, rules: [{ volumes: "move", synced: [secret("exit 3")] }] }),
             );
-            assert.match(error, /exits with 3 .*output withheld/);
+            assert.match(error, /exits with 3 .*\s*.*output withheld/);
         },
     },
     {

@@ -12,7 +12,7 @@ const start: SceneStart = { plain: true, cp: "c1", role: "controller", pools: { 
 const components: SceneStart = { ...start, plain: false, pools: { pool: "w1", other: "w2" } };
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" };
 const MOVE: DrainRule = { volumes: "move" };
-const SAME_COMMIT = /add `(\{.*?\})` to `drain.rules` of every worker that remains in the program/;
+const SAME_COMMIT = /add to `drain.rules` of every worker that remains in the program:\n +(\{.*\})/;
 const WITHOUT_W1 = { pools: { pool: "w2 w3" } };
 
 const withRules = (...rules: DrainRule[]) => ({ drain: { rules } });
@@ -96,7 +96,10 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         start: { ...start, all: withRules({ volumes: "recreate", synced: "ready" }) },
         async play(scene) {
             scene.apps.add(DB);
-            assert.match(await scene.tryUp(deleteW1(MOVE)), /revert the change, put .*"move".* store that/);
+            assert.match(
+                await scene.tryUp(deleteW1(MOVE)),
+                /revert the change, put this rule .* store that.*\n.*"move"/,
+            );
             assert.deepEqual(scene.erased, []);
         },
     },
@@ -205,7 +208,7 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         async play(scene) {
             const db = scene.apps.add(DB);
             const refusal = await scene.preview(deleteW1(MOVE));
-            const [, rule] = /To evict that pod, revert the change, put `(.*?)` first/.exec(refusal) ?? [];
+            const [, rule] = /To evict that pod, revert the change, put this rule first.*\n +(.*)/.exec(refusal) ?? [];
             await scene.up({ args: { pool: withRules(parse(rule ?? assert.fail(refusal)) as DrainRule) } });
             await scene.up(deleteW1(MOVE));
             assertMoved(scene, db);
@@ -219,7 +222,7 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
             await scene.up({ per: { w2: tainted } });
             const db = scene.apps.add(DB);
             const program = { ...deleteW1(MOVE), pools: { pool: "w2" } };
-            assert.match(await scene.preview({ ...program, per: { w2: tainted } }), /is blocked.*w2 has a taint/);
+            assert.match(await scene.preview({ ...program, per: { w2: tainted } }), /is blocked.*\s+.*w2 has a taint/);
             assert.equal(await scene.preview({ ...program, pools: { pool: "w2 w4" }, per: { w2: tainted } }), "");
             assert.equal(await scene.preview(program), "");
             await scene.up(program);

@@ -92,7 +92,7 @@ describeScenes("drain.protection", __filename, [
         async play(scene) {
             scene.apps.add({ name: "web", on: OLD, antiAffinity: true, budget: { minAvailable: 2 } });
             await scene.up(SHRUNK);
-            assert.match(scene.warnings, /Deployment default\/web has 2 of 3 Ready pods .*anti-affinity/);
+            assert.match(scene.warnings, /Deployment default\/web has 2 of 3 Ready pods\s.*anti-affinity/);
             assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /disruption budget/);
         },
     },
@@ -261,7 +261,7 @@ describeScenes("drain.protection", __filename, [
             scene.apps.add(DB);
             await scene.tryUp(REPLACED);
             const errors = scene.outcomes.flatMap(({ error }) => error?.message ?? []);
-            assert.deepEqual(errors.map((message) => message.split("\n").length).sort(), [1, 1, 3]);
+            assert.deepEqual(errors.map((message) => message.includes("\n")).sort(), [false, false, true]);
         },
     },
     {

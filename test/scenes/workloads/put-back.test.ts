@@ -106,7 +106,7 @@ describeScenes("putting pods back after a failed replacement", __filename, [
             const edit = { pools: { pool: "w3 w2" } };
             assert.match(
                 await scene.tryUp(edit),
-                /did not start on w2 \(ImagePullBackOff.* stays down.* `kubectl delete pod -n default db-0`/,
+                /did not start on w2 \(ImagePullBackOff.* stays down.*\n.*\n +kubectl delete pod -n default db-0$/m,
             );
             assert.deepEqual(scene.sim.events.filter(isTainting), []);
             editNode(scene, "w2", (node) => (node.spec = { ...node.spec, unschedulable: true }));

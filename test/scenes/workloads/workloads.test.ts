@@ -40,7 +40,7 @@ describeScenes("the workloads of a drained node", __filename, [
             const change = { pools: { pool: "w3 w2" } };
             await scene.tryUp(change);
             const error = await scene.tryUp(change);
-            assert.match(error, /Deployment default\/web has 1 of 2 Ready pods .*didn't match Pod's node affinity/);
+            assert.match(error, /Deployment default\/web has 1 of 2 Ready pods\s.*didn't match Pod's node affinity/);
             assert.deepEqual([scene.erased, scene.usable, web.minServing], [[], ["c1", "w1", "w2", "w3"], 1]);
             await scene.up(change, advisedOverride(error));
             assert.match(scene.warnings, /Deployment default\/web/);

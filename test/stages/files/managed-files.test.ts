@@ -89,7 +89,7 @@ describe("the program's files", () => {
         files.set("/opt/same", "same");
         await assert.rejects(checkFiles(operation), {
             message:
-                /^checking files on \S+: `files` would overwrite files that pulumi-mke did not create\s+\/srv\/app\/key\n.*Nothing was changed/,
+                /^checking files on \S+: `files` would overwrite files that pulumi-mke did not create\s+\/srv\/app\/key\n[^]*Nothing was changed/,
         });
         assert.deepEqual(callsStartingWith(calls, "w1 write"), []);
     });

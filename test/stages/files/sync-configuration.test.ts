@@ -147,7 +147,7 @@ describe("the files a joining controller needs", () => {
         given.helperFiles.delete(POLICY);
         await refused(
             given,
-            /neither on this host nor .*10\.0\.0\.1: \/etc\/k0s\/audit-policy\.yaml \(spec\.api\.extraArgs\.aud/,
+            /neither on this host nor .*10\.0\.0\.1\s+\/etc\/k0s\/audit-policy\.yaml \(spec\.api\.extraArgs\.aud/,
         );
     });
 

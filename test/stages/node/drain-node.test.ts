@@ -293,7 +293,7 @@ describe("draining a node", () => {
         world.kube.nodes = [c1, c2];
         await assert.rejects(
             drain(draining(world.kube.pods, {}, { node: async () => undefined, evict: blocked }), 0),
-            /held by .*shop\/late .*; not waited for.*: shop\/web, shop\/db/,
+            /held by .*shop\/late .*\s+not waited for.*: shop\/web, shop\/db/,
         );
     });
 

@@ -90,7 +90,7 @@ describe("volumes of a node that is removed", () => {
 
     it("follow drain.onFailure on a timeout, but not on a lost lock", async () => {
         const world = withVolume({ onFailure: "continue" });
-        assert.match(warningOf(await wait(world)), /^warning: drain incomplete.*pv-data/);
+        assert.match(warningOf(await wait(world)), /^warning: drain incomplete.*\s+.*pv-data/);
         world.loseLock();
         await assert.rejects(wait(world), LockError);
     });
@@ -111,6 +111,6 @@ describe("volumes of a node that is removed", () => {
         const world = withVolume({ change: { ready: false }, usedBy: "DaemonSet" });
         assert.deepEqual(await wait(world), nothingToDo("no kubelet is running to unmount volumes"));
         const command = `kubectl delete volumeattachment ${ATTACHMENT.name}`;
-        assert.match(await warningsOnDelete(world), new RegExp(`pv-data.*powered off.*\`${command}\``));
+        assert.match(await warningsOnDelete(world), new RegExp(`pv-data[^]*powered off.*\\n +${command}$`, "m"));
     });
 });

@@ -259,7 +259,7 @@ describe("validating changed settings with k0s", () => {
             assert.match(error.message, says);
             assert.match(
                 error.message,
-                /Create them on this host.*Nothing was changed on this node\.\nRunbook: .*#k0s-settings/,
+                /Create them on this host.*\nNothing was changed on this node\.\nRunbook: .*#k0s-settings/,
             );
             return true;
         });

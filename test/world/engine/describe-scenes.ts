@@ -37,6 +37,6 @@ export function describeScenes(subject: string, file: string, scenes: readonly S
 /** The options for the `pulumi up` that an error advises. */
 export function advisedOverride(error: string): { readonly env: Record<string, string> } {
     const [, name = "", value = ""] =
-        /`(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up(?: --refresh)?`/.exec(error) ?? assert.fail(error);
+        /^ +(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up(?: --refresh)?$/m.exec(error) ?? assert.fail(error);
     return { env: { [name]: value } };
 }
