@@ -41,6 +41,15 @@ describe("a resource's row", () => {
         assert.deepEqual(sent, ["warning w1: will be replaced", "info w1: a hook printed ERASED"]);
     });
 
+    it("prints a warning's details once in a run, and its first line once for each resource", () => {
+        const warning = "no load balancer\nAdd one.";
+        const sent = sentBy("info", (log) => {
+            const otherLog = rowLog({ name: "w2", urn: "other" }, "info");
+            for (const each of [log, log, otherLog, otherLog]) each.warn(warning);
+        });
+        assert.deepEqual(sent, [`warning w1: ${warning}`, "warning w2: no load balancer\nSee the same warning of w1."]);
+    });
+
     it("starts with the resource's name in a preview", () => {
         assert.deepEqual(
             sentBy("info", (log) => log.warn("it would be refused")),

@@ -17,7 +17,7 @@ describe("the live preview of a replacement", () => {
         await scene.adopt(["w1"]);
         assert.match(
             await scene.preview("w1", { nodeName: "other" }),
-            /^w1: live: the removal of 10\.77\.0\.21 is permitted\nw1: live: joins the cluster as other$/,
+            /^w1: live: the removal of 10\.77\.0\.21 passes the preview's checks\nw1: live: joins the cluster as other$/,
         );
         const unfit = scene.preview("w1", { nodeName: "other", preflight: { minCpus: 64 } });
         await assert.rejects(unfit, { name: "RefusedError", message: /CPUs: \d+ found, 64 required/ });
@@ -51,7 +51,7 @@ describe("the live preview of a replacement", () => {
             scene.newRun();
             return scene.preview("w1", { defaults: "v1", host: UNKNOWN, drain, intent: {} });
         };
-        assert.match(await preview({}), /the removal of \S+ is permitted/);
+        assert.match(await preview({}), /the removal of \S+ passes the preview's checks/);
         addDatabase(scene.sim, "w1", 2);
         await assert.rejects(preview({}), { message: /would be refused: .*volume disk/ });
         await assert.rejects(preview({ rules: [{ selector: "app=db", volumes: "discard" }] }), {
@@ -86,7 +86,10 @@ describe("the live preview of a replacement", () => {
         const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
         assert.match(output, /^w1: warning: the removal would strand data\s+volume disk .*pod shop\/db-0/m);
-        assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
+        assert.match(
+            output,
+            /^w1: warning: the drain of Node w1 would be held: .*\n +after 300 s the operation fails$/m,
+        );
     });
 
     it("does not call a removal permitted while only its successor could attach a zone's volume", async () => {
@@ -120,7 +123,7 @@ describe("the live preview of a replacement", () => {
         scene.state.set("c1", { ...scene.state.get("c1"), cluster });
         assert.match(
             await scene.preview("c1", { cluster, host: UNKNOWN }),
-            /^c1: live: the removal of \S+ is permitted$/m,
+            /^c1: live: the removal of \S+ passes the preview's checks; only `up` can check its successor$/m,
         );
     });
 
@@ -205,7 +208,7 @@ describe("the live preview of an update", () => {
         addDatabase(scene.sim, "w1", 2, "Cluster");
         const output = await scene.preview("w1", { ...UPGRADE, ...MUST_DRAIN });
         assert.match(output, /^w1: live: upgrades w1 from .* \(not checked: the new k0s binary\)$/m);
-        assert.match(output, /^w1: warning: the drain .* unless an operator releases .* the operation fails$/m);
+        assert.match(output, /^w1: warning: the drain [^]* unless an operator releases [^]* the operation fails$/m);
     });
 
     it("warns of an unreachable host, unless no change needs the host", async () => {
@@ -223,7 +226,7 @@ describe("the live preview of a delete", () => {
         await scene.adopt(["c1", "w1"]);
         addDatabase(scene.sim, "w1", 1);
         const output = await scene.previewDelete("w1");
-        assert.match(output, /^w1: live: the removal of 10\.77\.0\.21 is permitted$/m);
+        assert.match(output, /^w1: live: the removal of 10\.77\.0\.21 passes its other checks$/m);
         assert.match(output, /^w1: warning: .* shop\/db holds db-0: 1 of 2 pods are healthy, and it requires 1$/m);
     });
 

@@ -74,7 +74,7 @@ async function preview(state: State, declare: Declare, run = new Run(), more: Ra
 const edit = async (before: Declare, after: Declare, found = {}) => preview(await stateOf(before, found), after);
 const refusal = (pattern: RegExp) => (error: unknown) => error instanceof RefusedError && pattern.test(error.message);
 
-const UNPROTECTED = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
+const UNPROTECTED = '\n  Persistent volumes there are not protected unless `drain.protection` is "strict".';
 
 describe("the offline preview", () => {
     afterEach(() => logInto(undefined));
@@ -148,7 +148,7 @@ describe("the offline preview", () => {
         const said = await preview(state, program({}, { hosts: hosts.slice(10) }));
         assert.match(
             said,
-            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED;.*\n$/,
+            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED\n +Persistent .*\n$/,
         );
     });
 
@@ -156,7 +156,7 @@ describe("the offline preview", () => {
         const state = await stateOf(program());
         assert.match(
             await preview(state, program({}, {}, "x")),
-            /^(x-\S+: warning: \S+ was last declared as "w-.*\n){2}$/,
+            /^(x-\S+: warning: \S+ was last declared as "w-.*\nAdd an alias.*\nOr move.*\n){2}$/,
         );
         for (const host of W) state.set(`x-${host}`, state.get(`w-${host}`) ?? assert.fail());
         assert.doesNotMatch(await preview(state, program({}, {}, "x")), /warning|ERASED/);
@@ -171,7 +171,7 @@ describe("the offline preview", () => {
             hosts.map((host) => new MkeControllerNode(host, { host, cluster: { controllers: hosts } }));
         assert.match(
             await edit(separate(C), separate(C.slice(0, 2))),
-            /10\.0\.1\.3 will be .*ERASED;.*\n.*3 → 2 controllers/,
+            /10\.0\.1\.3 will be .*ERASED\n +Persistent .*\n.*3 → 2 controllers/,
         );
     });
 

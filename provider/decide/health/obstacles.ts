@@ -41,7 +41,7 @@ export function findObstacles(
                 !isWorkerOutOfReach(name, facts) &&
                 !isControllerOutOfReach(name, facts),
         );
-        const refusal = refuse(`${subject} is blocked, and no step of this run changes that: ${what}`, [], topic);
+        const refusal = refuse(`${subject} is blocked: ${what}`, ["No step of this run changes that."], topic);
         return {
             nodes,
             tolerated: obstacle.tolerated - (obstacle.nodes.length - nodes.length),

@@ -68,7 +68,7 @@ export function blocksControllerChanges({ kind, isInCluster, obstacle }: Unstore
 export function refuseOverObstacle(join: UnstoredJoin): Refusal {
     const { what = "", advice = "" } = join.obstacle ?? {};
     const refusal = refuse(
-        `${describeNode(join)} cannot be removed: ${what}`,
+        `${describeNode(join)}, which has no resource, cannot be removed: ${what}`,
         [describeInterruption(join)],
         ABANDONED_TOPIC,
     );

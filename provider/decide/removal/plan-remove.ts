@@ -324,7 +324,7 @@ export function refuseMemberRemoval(
 ): Refusal | undefined {
     const quorumDecision = mayRemove(toMemberRemoval(member, members, minControllers));
     if (quorumDecision.ok) return undefined;
-    const what = `${describeMember(member)} cannot be removed: ${quorumDecision.why}`;
+    const what = `${member.name || describeMember(member)} cannot be removed: ${quorumDecision.why}`;
     const { advice } = quorumDecision;
     const refusal = { ...refuse(what, members.map(describeMemberHealth), "quorum"), advice };
     // A configured limit such as `minControllers` is final: waiting for concurrent operations would not help.

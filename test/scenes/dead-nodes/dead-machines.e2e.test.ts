@@ -90,7 +90,7 @@ describeEngine(
             const { engine } = outage.scene;
             await outage.powerOff("c1", "c2", "w1");
             const error = await engine.destroy().then(() => "it succeeded", String);
-            await engine.shell(/`(pulumi state delete .*?)`/.exec(error)?.[1] ?? assert.fail(error));
+            await engine.shell(/pulumi state delete .*/.exec(error)?.[0] ?? assert.fail(error));
             assert.deepEqual(await engine.resourceNames("Node"), ["controller-a", "controller-b"]);
             await engine.shell(/pulumi stack export .*/.exec(error)?.[0] ?? assert.fail(error));
             assert.deepEqual(await engine.resourceNames("Node"), []);

@@ -114,7 +114,7 @@ describeScenes("an update does only what its diff announced", __filename, [
             await scene.wait(300);
             const program = { per: { w1: LABEL } };
             assert.match((await deploy(scene, program)).preview, /would be deferred: .* needs a rebuild/);
-            assert.match(scene.warnings, /update deferred: .* the next `pulumi up` announces and runs it/);
+            assert.match(scene.warnings, /update deferred: [^]*The next `pulumi up` announces and runs it/);
             assert.deepEqual(scene.usable, ["c1"]);
             assert.match((await deploy(scene, program)).preview, /Effect: removed, ERASED and joined again/);
             assert.deepEqual([scene.usable, scene.node("w1")?.metadata.labels?.["team"]], [["c1", "w1"], "a"]);

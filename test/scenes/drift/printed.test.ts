@@ -70,7 +70,10 @@ describeScenes("the drift that a command prints", __filename, [
             assert.doesNotMatch(scene.warnings, /ends this warning/);
             installK0sBinary(c2.files, runningVersion(c2) ?? assert.fail());
             await scene.up();
-            assertPrintedOnce(scene, /^c2: warning: not repaired by up: .* `pulumi up --refresh` ends this warning/);
+            assertPrintedOnce(
+                scene,
+                /^c2: warning: not repaired by up: .*\n.* `pulumi up --refresh` ends this warning/,
+            );
             await scene.up({}, { refresh: true });
             await scene.up();
             assert.doesNotMatch(scene.warnings, /not repaired by up/);

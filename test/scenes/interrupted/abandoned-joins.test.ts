@@ -396,7 +396,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             const c3 = scene.sim.getHost("c3");
             c3.powerOff();
             await scene.wait(600);
-            assert.match(await scene.preview(), /the removal of c4 is blocked, .*: etcd member c3/);
+            assert.match(await scene.preview(), /the removal of c4 is blocked: etcd member c3/);
             const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: c3.address } };
             assert.equal(await scene.preview({ cp: "c1 c2 c3=c5" }, options), "");
             await scene.up({ cp: "c1 c2 c3=c5" }, options);

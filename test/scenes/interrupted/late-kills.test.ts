@@ -71,7 +71,7 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             await upWithoutSaving(scene, areAdded ? {} : SETTINGS);
             const program = withW2(areAdded ? SETTINGS : {});
             await scene.up(program);
-            assert.match(scene.warnings, /other values of installFlags, taints, environment, files\./);
+            assert.match(scene.warnings, /other values of installFlags, taints, environment, files$/m);
             await scene.up(program);
             await assertSettings(scene, areAdded);
         },
@@ -88,7 +88,7 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             await upWithoutSaving(scene, inputs);
             const program = withW2({ ...inputs, restartTriggers: [2] });
             await scene.up(program);
-            assert.match(scene.warnings, /other values of restartTriggers\./);
+            assert.match(scene.warnings, /other values of restartTriggers$/m);
             await scene.refresh();
             await scene.up(program);
             assert.equal(scene.sim.events.filter(isRestart).length, 1);
@@ -104,7 +104,7 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             const program = withW2(trigger === "a refresh" ? {} : { labels: { zone: "a" } });
             if (trigger === "another edit") {
                 await scene.up(program);
-                assert.match(scene.warnings, /needs a restart of k0s, .* the next `pulumi up` announces and runs it/);
+                assert.match(scene.warnings, /needs a restart of k0s, [^]*The next `pulumi up` announces and runs it/);
             }
             await scene.up(program);
             await assertSettings(scene, false);

@@ -13,7 +13,7 @@ type Options = Parameters<Scene["preview"]>[1];
 const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" } } as const;
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
 const SHRINK = { cp: "c1 c2" };
-const blocked = (step: string, cause: string): RegExp => new RegExp(`the ${step} is blocked, .*: ${cause}`);
+const blocked = (step: string, cause: string): RegExp => new RegExp(`the ${step} is blocked(?:, .*)?: ${cause}`);
 
 async function powerOff(scene: Scene, ...names: string[]): Promise<void> {
     for (const name of names) scene.sim.getHost(name).powerOff();

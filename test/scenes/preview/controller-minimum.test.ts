@@ -20,7 +20,7 @@ async function assertPasses(scene: Scene, ...args: Parameters<Scene["preview"]>)
 async function assertWarns(scene: Scene, ...args: Parameters<Scene["preview"]>): Promise<void> {
     assert.equal(await scene.preview(...args), "");
     assert.match(scene.warnings, REFUSED);
-    assert.doesNotMatch(scene.log.join("\n"), /is permitted/);
+    assert.doesNotMatch(scene.log.join("\n"), /passes the preview's checks/);
 }
 
 function listing({ sim }: Scene, cp: string, listed: string): Partial<SceneProgram> {

@@ -101,7 +101,7 @@ describeEngine("a live preview through the engine", (start) => {
 
         addDatabase(sim, "w2", 2);
         const shrinking = await previewLive(scene, components(scene, { a: "c1", b: "c2" }, ["w1"], settings));
-        assert.match(shrinking, /pool-w2: live: the removal of \S+ is permitted/);
+        assert.match(shrinking, /pool-w2: live: the removal of \S+ passes its other checks/);
         assert.match(shrinking, /warning: pool-w2: the drain of Node w2 would be held/);
     });
 
@@ -125,7 +125,7 @@ describeEngine("a live preview through the engine", (start) => {
             scene,
             components(scene, { a: "c1", b: "c2", d: "c4" }, ["w1"], upgradeTo(sim, K0S_VERSION)),
         );
-        assert.match(swap, /cp-c: live: the removal of \S+ is permitted/);
+        assert.match(swap, /cp-c: live: the removal of \S+ passes the preview's checks/);
         assert.match(swap, /cp-d: live: joins the cluster as c4/);
         assert.doesNotMatch(swap, UNEXPECTED_WARNING);
     });
@@ -136,9 +136,9 @@ describeEngine("a live preview through the engine", (start) => {
         await scene.engine.up(components(scene, controllers, ["w1"], { strategy: "in-place" }));
         const moved = components(scene, controllers, ["w1"], { strategy: "in-place", dataDir: "/data/k0s" });
         const output = await previewLive(scene, moved);
-        assert.match(output, /cp-a: live: the removal .* would be refused now, but .* workers would lose API access/);
+        assert.match(output, /cp-a: live: the removal .* would be refused now, but .*\s+workers would lose API access/);
         for (const name of ["cp-b", "cp-c", "pool-w1"]) {
-            assert.match(output, new RegExp(`${name}: live: the removal of \\S+ is permitted`));
+            assert.match(output, new RegExp(`${name}: live: the removal of \\S+ passes the preview's checks`));
             assert.match(output, new RegExp(`${name}: live: joins the cluster`));
         }
         assert.doesNotMatch(output, UNEXPECTED_WARNING);

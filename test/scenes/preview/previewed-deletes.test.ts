@@ -75,7 +75,7 @@ describeScenes("the live preview of a delete", __filename, [
         async play(scene) {
             await killAt(scene, isScript("reset"), { pools: {} });
             assert.equal(await scene.preview({ pools: {} }), "");
-            assert.match(scene.log.join("\n"), /the removal of \S+ is permitted/);
+            assert.match(scene.log.join("\n"), /the removal of \S+ passes the preview's checks/);
             scene.sim.getHost("w1").powerOff();
             const errors = await scene.preview({ pools: {} });
             assert.equal(errors === "", (await scene.tryUp({ pools: {} })) === "", errors);

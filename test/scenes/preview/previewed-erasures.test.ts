@@ -74,7 +74,10 @@ describeScenes("the erasures that a preview shows", __filename, [
         start: { ...PLAIN, pools: {} },
         async play(scene) {
             assert.equal(await scene.preview(NEW_NAMES), "");
-            assert.equal(scene.log.filter((line) => /the removal of .* is permitted/.test(line)).length, 3);
+            assert.equal(
+                scene.log.filter((line) => /the removal of .* passes the preview's checks/.test(line)).length,
+                3,
+            );
             scene.once(isScript("reset"), scene.kill);
             await scene.tryUp(NEW_NAMES);
             await scene.wait(120);

@@ -91,7 +91,7 @@ describeEngine("a slip in a worker pool", (start) => {
             const said = await refusalOf(scene, () => scene.engine.up(programOf(scene, { ...edit, pool }), CONTINUE));
             assert.match(
                 said,
-                new RegExp(`was not removed, because its successor could not join .*${expected.source}`),
+                new RegExp(`was not removed, because its successor could not join [^]*${expected.source}`),
             );
             assert.deepEqual(nodeNames(scene), ["c1", "w1", "w2"]);
         }

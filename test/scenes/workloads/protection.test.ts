@@ -271,7 +271,7 @@ describeScenes("drain.protection", __filename, [
             await scene.up(SHRUNK);
             assert.match(
                 scene.log.join("\n"),
-                /ERASED; persistent volumes there are not protected unless `drain.protection`/,
+                /ERASED\n +Persistent volumes there are not protected unless `drain.protection`/,
             );
             await scene.up({ ...strict, pools: { pool: "w1" } });
             assert.match(scene.log.join("\n"), /ERASED$/m);

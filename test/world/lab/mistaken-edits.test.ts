@@ -41,7 +41,7 @@ const MISTAKES: readonly (readonly [title: string, edit: Edit, expectedOutput: R
     [
         "a worker that could not rejoin",
         { pool: { dataDir: "/srv/k0s", preflight: { ...PREFLIGHT, minDiskMiB: 10 ** 9 } } },
-        /its successor could not join \(pre-flight\): free disk/,
+        /its successor could not join \(pre-flight\)\s+free disk/,
     ],
 ];
 
