@@ -34,11 +34,14 @@ describe("the description of an outage", () => {
 
     it("counts etcd's voters, including those that are not listed", () => {
         const text = described(["stopped", "running"], [...ALL, "c4", "c5"]);
-        assert.match(text, /needs 3 of its 5 members, and has 2\nBring back at least 1 of c3, c4, c5 .* on c1 as well/);
+        assert.match(
+            text,
+            /needs 3 of its 5 members, and has 2\nBring back at least 1 of c3, c4, c5 .*\n.* on c1 as well/,
+        );
     });
 
     it("does not ask for erased controllers to be brought back", () => {
-        assert.match(described(["blank", "no-data", "running"], ALL), /Too few controllers.*--on HOST`/);
+        assert.match(described(["blank", "no-data", "running"], ALL), /Too few controllers.*\n.*--on HOST`/);
     });
 
     it("points at the logs and the peer port if a majority runs", () => {

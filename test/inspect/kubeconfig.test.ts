@@ -79,7 +79,7 @@ describe("a kubeconfig of a cluster", () => {
             let warning = "";
             const caller = { name: "test", onLogLine: () => undefined, warn: (line: string) => void (warning = line) };
             const text = await fetchKubeconfig(parseKubeconfigInputs(given), { ...caller, skipWrites: true });
-            return [serverIn(text), /does not name c1\.test.*tlsServerName/.test(warning) || warning];
+            return [serverIn(text), /does not name c1\.test.*\n.*tlsServerName/.test(warning) || warning];
         };
         assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);
         assert.deepEqual(await ask("c1.test", { tlsServerName: "kubernetes" }), ["https://c1.test:6443", ""]);

@@ -75,9 +75,12 @@ describe("a lock whose holder stopped renewing", () => {
         await scene.clock.advance(6000);
         assert.ok(operation.failure instanceof LockError);
         const { message } = operation.failure;
-        assert.match(message, /held by org\/project\/other\/c1\/0a0a \(laptop, process 7\) for 366\d s/);
+        assert.match(
+            message,
+            /held by org\/project\/other\/c1\/0a0a \(stale\)\n +held from laptop, process 7, for 366\d s/,
+        );
         assert.match(message, /it is stale: not renewed in the 6\d s that it was watched/);
-        assert.match(message, /`lock\.adoptStale: true`.*kubectl .* delete lease.*\n.*runbook\.md#lock-held/);
+        assert.match(message, /`lock\.adoptStale: true`.*\n.*kubectl .* delete lease.*\n.*runbook\.md#lock-held/);
         assert.equal(scene.leases.get(CONTROL_PLANE)?.holder, THEIRS, "nothing was changed");
     });
 
@@ -87,7 +90,10 @@ describe("a lock whose holder stopped renewing", () => {
         assert.match(atOnce.failure?.message ?? "", /did not wait/);
         const patient = await scene.start(scene.controlPlane({ timeoutSeconds: 300 }));
         await scene.clock.advance(301_000);
-        assert.match(patient.failure?.message ?? "", /gave up after 300 s.*\n.*`timeouts\.lock`.*\n.*#lock-held/);
+        assert.match(
+            patient.failure?.message ?? "",
+            /gave up after 300 s.*\n.*\n.*`timeouts\.lock`.*\n.*\n.*#lock-held/,
+        );
     });
 
     it("is taken over by another stack with adoptStale, after its full extended duration", async () => {

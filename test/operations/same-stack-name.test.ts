@@ -6,7 +6,7 @@ import { setLogLevel } from "../world/support/environment";
 import { newRun } from "../world/support/provider";
 
 describe("creating a resource for a node that is marked with the same owner", () => {
-    const WARNING = /warning: .*same name on another backend/;
+    const WARNING = /warning: taking over .*\n.*\n.*same name on another backend/;
     let world: TestCluster;
 
     beforeEach(async () => (world = await TestCluster.start(["w1"])));

@@ -90,7 +90,7 @@ describe("a minor upgrade", function () {
         for (const name of ["c1", "c2"]) world.sim.getHost(name).files.write(CONFIG, JSON.stringify(k0sConfig));
         await adopt(["c1"]);
         const log = await captureLog(() => up(["c1"], upgradeTo(world.sim, V33)));
-        assert.match(log.join("\n"), /warning: until all controllers run .* older API server/);
+        assert.match(log.join("\n"), /warning: .* older API server.*\n +until all controllers run /);
     });
 });
 

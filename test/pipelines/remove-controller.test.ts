@@ -273,7 +273,7 @@ describe("removing a controller", () => {
         Object.assign(unexplained.operation.heldLock, { unfinishedOperation: others });
         await assert.rejects(
             removeC3(unexplained, { member: undefined, steps: LEFT_ALREADY }),
-            /Node w9 is NotReady\nNothing more was changed on this node\. Repair this first/,
+            /Node w9 is NotReady\nNothing more was changed on this node\.\nRepair this first/,
         );
         const first = leaving({ cluster: cluster({ nodes }) });
         await assert.rejects(

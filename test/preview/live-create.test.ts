@@ -113,7 +113,7 @@ describe("the live preview of a new node", () => {
     it("waits for unreachable controllers only once @long", async () => {
         ["w1", "w2"].forEach((name) => scene.host(name));
         scene.sim.getHost("c1").powerOff();
-        assert.match(await scene.preview("w1"), /^w1: live: the join was not checked: finding a helper/);
+        assert.match(await scene.preview("w1"), /^w1: live: the join was not checked: finding a usable controller/);
         assert.equal(
             await scene.preview("w2"),
             "w2: live: the join was not checked: none of the controllers can be used",

@@ -44,11 +44,11 @@ describe("hook commands", () => {
     });
 
     const failures = [
-        ["beforeAdd", runBeforeAdd, false, /Nothing was changed on this node\. Fix the command/],
+        ["beforeAdd", runBeforeAdd, false, /Nothing was changed on this node\.\nFix the command/],
         ["beforeAdd", runBeforeAdd, true, /Nothing more was changed on this node\./],
         ["afterAdd", runAfterAdd, false, /The node has joined\. Fix/],
-        ["beforeRemove", runBeforeRemove, false, /Nothing was changed on this node\. The hook is read from the state/],
-        ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
+        ["beforeRemove", runBeforeRemove, false, /Nothing was changed on this node\.\nThe hook is read from the state/],
+        ["afterRemove", runAfterRemove, false, /has left the cluster\.\nThe hook is read from the state/],
     ] as const;
     for (const [hook, run, wasAlreadyChanged, advice] of failures) {
         it(`abort the operation if one of ${hook} fails${wasAlreadyChanged ? ", again" : ""}, and are identified by position`, async () => {

@@ -239,7 +239,7 @@ describe("pre-flight", () => {
         await assert.rejects(
             preflight(world.operation),
             (error: Error) =>
-                error instanceof RefusedError && /CPUs: 0 found.*; memory: 10 MiB found/.test(error.message),
+                error instanceof RefusedError && /CPUs: 0 found.*\n +memory: 10 MiB found/.test(error.message),
         );
         assert.deepEqual(world.calls, ["c3 probe"]);
         await preflight(buildOperation().operation);

@@ -5,6 +5,8 @@
  * A "member" is an entry in etcd's member list. EtcdMember and ControlNode are custom resources that k0s creates for
  * each controller.
  */
+import { adviceToPaste } from "../../basics/message";
+import { adviceText } from "../../basics/errors";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
@@ -235,10 +237,13 @@ function notReadyWorkerLimit({ maxNotReadyWorkers = 0 }: HealthExemptions, worke
 }
 
 function toleranceAdvice(count: number): string {
-    return (
-        `To continue despite NotReady workers, set \`preflight: { maxNotReadyWorkers: ${count} }\` on this resource or its component ` +
-        "(if you deleted a standalone resource, restore it for one `pulumi up` to store the setting)."
-    );
+    return adviceText([
+        adviceToPaste(
+            "To continue despite NotReady workers, set this on the resource or its component:",
+            `preflight: { maxNotReadyWorkers: ${count} }`,
+        ),
+        "If you deleted a standalone resource, restore it for one `pulumi up` to store the setting.",
+    ]);
 }
 
 /** True for a dead Node that the user can delete. Deleting it would not help while etcd still lists its member. */

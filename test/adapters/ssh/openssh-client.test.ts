@@ -316,7 +316,7 @@ describe("connection.openSsh.client with a real sshd", () => {
         cleanups.push(() => jump.stop());
         const lines = ["StrictHostKeyChecking no", `IdentityFile ${config.file("jump", jump.key())}`];
         await assert.rejects(logIn([...lines, "Host node", `ProxyJump jump:${jump.port}`], { tunnel: "command" }), {
-            message: /needs port forwarding, even with `connection.tunnel`.*DisableForwarding no/,
+            message: /needs port forwarding, even with `connection.tunnel`.*\n.*DisableForwarding no/,
         });
     });
 

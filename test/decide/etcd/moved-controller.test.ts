@@ -28,7 +28,7 @@ describe("a stopped controller at another address than its etcd member", () => {
 
     it("is refused with its former address and both remedies", () => {
         const former = controllerHost("c3").address;
-        const expected = `etcd expects it at ${former}\nGive the machine ${former} again.*UNREACHABLE=${former} pulumi up`;
+        const expected = `etcd expects it at ${former}\nGive the machine ${former} again[^]*UNREACHABLE=${former} pulumi up`;
         assert.match(refusalWith("unhealthy"), new RegExp(expected));
     });
 

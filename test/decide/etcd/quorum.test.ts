@@ -74,7 +74,7 @@ describe("quorum", () => {
             [mayRemove({ ...live, healthy: 2 }), /recover the unhealthy controllers .* remove those/],
             [mayRemove({ ...live, healthy: 1, targetHealthy: false }), /recover an unhealthy controller .* backup/],
             [mayRemove({ ...live, minControllers: 3 }), /lower `cluster\.minControllers`/],
-            [mayRemove({ ...live, healthy: 2, minControllers: 2 }), /recover .* lower `cluster\.minControllers`/],
+            [mayRemove({ ...live, healthy: 2, minControllers: 2 }), /recover .*\nOr lower `cluster\.minControllers`/],
             [mayAdd({ ...joining, maxControllers: 3 }), /raise `cluster\.maxControllers`/],
             [mayAdd({ ...joining, healthy: 2 }), /recover the unhealthy controllers/],
             [mayAdd({ ...joining, learners: 1 }), /Wait until the member becomes a voter/],

@@ -41,7 +41,7 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
         const promoted = { controllers: { a: "c1", b: "w1" }, workers: {} };
         await outage.refuses(
             promoted,
-            /First remove the host from the program in both roles.*Then add it as a controller/,
+            /First remove the host from the program in both roles.*\n *Then add it as a controller/,
         );
         await outage.reaches({ workers: {} });
         await outage.reaches(promoted);

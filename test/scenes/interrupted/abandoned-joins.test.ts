@@ -267,7 +267,8 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         async play(scene) {
             await killAt(scene, isLockRelease(scene, "c4"), WITH_C4);
             scene.stack.pendingCreates.clear();
-            const warning = /^c4: .*but no resource.*as "c4".*`kubectl annotate etcdmember c4 pulumi-mke\/resource-`/gm;
+            const warning =
+                /^c4: .*but no resource\n.*\n.*as "c4".*\n.*\n.*`kubectl annotate etcdmember c4 pulumi-mke\/resource-`/gm;
             for (const command of ["preview", "tryUp", "refresh"] as const) {
                 assert.equal(await scene[command](), "");
                 assert.equal(scene.warnings.match(warning)?.length, 1, command);

@@ -165,7 +165,7 @@ describeEngine(
             const moved = twoClusters(scene, ["blue", "green"], { of: "green" });
             assert.match(
                 await refusalOf(scene, () => engine.preview(moved)),
-                /an update cannot move it .* change `triggers`.*#other-cluster/,
+                /an update cannot move it[^]* change `triggers`[^]*#other-cluster/,
             );
             const advised = { of: "green", triggers: ["green"] };
             await engine.up(twoClusters(scene, ["blue", "green"], advised));

@@ -99,7 +99,10 @@ describeEngine(
             const refusal = await refusalOf(scene, () =>
                 scene.engine.up(programOf(scene, at(scene, K0S_VERSION, edit))),
             );
-            assert.match(refusal, /would remove 10\.77\.0\.12 only at the end.*with the previous `k0s.version` first/);
+            assert.match(
+                refusal,
+                /would remove 10\.77\.0\.12 only at the end[^]*with the previous `k0s.version` first/,
+            );
             assert.deepEqual(writesIn(scene.sim, since), []);
             await scene.engine.up(programOf(scene, at(scene, PREVIOUS_MINOR, edit)));
             await converge(scene, K0S_VERSION, edit);

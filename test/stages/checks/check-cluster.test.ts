@@ -68,7 +68,7 @@ describe("a cluster that is to be changed", () => {
     });
 
     it("honours preflight.maxNotReadyWorkers, and names the value that is needed", async () => {
-        await assert.rejects(require_(notReady(1)), /`preflight: \{ maxNotReadyWorkers: 1 \}`/);
+        await assert.rejects(require_(notReady(1)), /^ {4}preflight: \{ maxNotReadyWorkers: 1 \}$/m);
         const { operation } = buildOperation({ cluster: notReady(1) });
         const preflight = { ...operation.inputs.preflight, maxNotReadyWorkers: 1 };
         await requireStableCluster({ ...operation, inputs: { ...operation.inputs, preflight } }, NO_ONE);

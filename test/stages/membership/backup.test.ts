@@ -188,7 +188,7 @@ describe("the first backup of a run", () => {
         const exists = (): Promise<boolean> => Promise.reject(new Error("no route to host"));
         await backUpBefore(run.operation({ helper: { exists } }), "add");
         await backUpBefore(run.operation({ helper: { sha256: async () => undefined } }), "remove");
-        assert.match(run.lines.join("\n"), /^warning: the run's first backup, .*c3-before-add.*no route to host$/m);
+        assert.match(run.lines.join("\n"), /^warning: the run's first backup, .*c3-before-add.*\n +no route to host$/m);
         assert.equal(run.backups.firstArchive?.path, "/backups/c3-before-remove");
     });
 });

@@ -47,7 +47,7 @@ describe("the new controller's own etcd", () => {
         const world = joined({ clusterId: 0xbadn });
         await assert.rejects(
             verify(world),
-            secondCluster(/member f03 of cluster bad, but 10\.0\.0\.1 has member f03 of abc/),
+            secondCluster(/member f03 of cluster bad\n +10\.0\.0\.1 has member f03 of abc/),
         );
         assert.equal(world.calls.at(-1), "etcd of c3 close");
     });

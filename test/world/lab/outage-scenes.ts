@@ -144,7 +144,10 @@ export const OUTAGE_SCENES: readonly OutageScene[] = [
             await runOn(c1, `for n in $(seq 64); do yes | head -c ${MIB} | ${etcdctl("put /filler/$n")}; done`);
             await declare(lab, { labels: { team: "b" } });
             for (const flags of ["", "--refresh --skip-preview"])
-                assert.match(await withoutRestart(lab, () => up(lab, flags)), /warning: .*quota-backend-bytes/);
+                assert.match(
+                    await withoutRestart(lab, () => up(lab, flags)),
+                    /warning: .*quota[^]*quota-backend-bytes/,
+                );
             assert.equal(await jsonPath(c1, "node c1", "{.metadata.labels.team}"), "b");
         },
     },
