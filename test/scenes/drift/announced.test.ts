@@ -46,7 +46,7 @@ describeScenes("an update does only what its diff announced", __filename, [
             await scene.up({ plane: inputs });
             make(scene.sim.getHost("c1"));
             const program = { plane: { ...inputs, ...LABEL, taints: ["tier=a:PreferNoSchedule"] } };
-            const warning = new RegExp(`${name}.*\\n.* needs a restart of k0s, which this run has not announced`);
+            const warning = new RegExp(`${name}.* needs a restart of k0s, which this run has not announced`);
 
             const first = await deploy(scene, program);
             assert.match(first.preview, /Effect: the Node is patched; k0s keeps running/);
