@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatMessage } from "../basics/message";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
-import { MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { messageOf, MkeError, reasonOf, RefusedError } from "../basics/errors";
 import { isOutOfSpace } from "../basics/etcd-space";
 import type { ClusterConnection } from "../cluster/controller";
 import { adviseOnChanges } from "../decide/settings/write-outage";
@@ -72,7 +72,7 @@ export async function restoreIfFailing(
     const symptom = verdict.isUnreadable ? "failed to read Secrets" : "rejected writes";
     const what = `${host.nodeName} has ${symptom} since an interrupted change`;
     await undoChange(host, { point, isRestored, isFull, changedPeers }, cluster).catch((error: unknown) => {
-        if (error instanceof RefusedError) host.log.warn(formatMessage({ what, evidence: reasonOf(error) }));
+        if (error instanceof RefusedError) host.log.warn(formatMessage({ what, evidence: messageOf(error) }));
         else if (error instanceof MkeError)
             host.log.warn(
                 formatMessage({

@@ -14,15 +14,14 @@ export class AlgorithmOffers {
     };
 
     /** If the handshake failed for lack of a common algorithm, describes what each side offered. */
-    describeMismatch(message: string): Readonly<Record<"what" | "output" | "setting", string>> | undefined {
+    describeMismatch(message: string): { readonly what: string; readonly setting: string } | undefined {
         const kind = ALGORITHM_KINDS.find(({ failure }) => failure.test(message));
         if (kind === undefined) return undefined;
         const [hostAlgorithms, clientAlgorithms] = ["remote", "local"].map((side) =>
             formatAlgorithms(this.lists.get(`${side} ${kind.offer}`)),
         );
         return {
-            what: `no matching ${kind.name}`,
-            output: `the host offers ${hostAlgorithms}\npulumi-mke supports ${clientAlgorithms}`,
+            what: `no matching ${kind.name}: the host offers ${hostAlgorithms}; pulumi-mke supports ${clientAlgorithms}`,
             setting: kind.setting,
         };
     }

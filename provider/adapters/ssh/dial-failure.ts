@@ -164,11 +164,10 @@ export class DialFailureDiagnoser {
 
     /** Not retryable, because the offered algorithms will not change. */
     private algorithmMismatchError(
-        { what, output, setting }: Record<"what" | "output" | "setting", string>,
+        { what, setting }: { what: string; setting: string },
         cause: Error,
     ): ConnectionError {
         return this.connectionError(what, {
-            output,
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             retryable: false,
             cause,

@@ -310,7 +310,11 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
 export function refuseAfterCancel(isCancelled: boolean): Refusal | undefined {
     if (!isCancelled) return undefined;
     const advice = "Run the command again to continue, or revert the program.";
-    return { ...refuse("the run was cancelled before this node's turn", []), stage: "waiting for its turn", advice };
+    return {
+        ...refuse("the run was cancelled before it reached this node", []),
+        stage: "waiting for its turn",
+        advice,
+    };
 }
 
 function quoteResourceName({ owner }: FailedOperation): string {

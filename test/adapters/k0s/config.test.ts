@@ -147,7 +147,7 @@ describe("the k0s.yaml of a joining controller", () => {
                 "spec.storage.etcd.extraArgs.name, spec.storage.etcd.extraArgs.listen-metrics-urls, " +
                 "spec.storage.etcd.extraArgs.initial-advertise-peer-urls, " +
                 "spec.storage.etcd.rawArgs.listen-client-http-urls",
-            "keepalived's unicastPeers in the other controllers' k0s.yaml do not name 10.0.0.9: add it there, and to their `k0sConfig` if that lists them",
+            "keepalived's unicastPeers in the other controllers' k0s.yaml do not name 10.0.0.9\nAdd it there, and to their `k0sConfig` if that lists them.",
         ]);
         assert.equal(notesForJoiner(HELPER, { address: "10.0.0.2" }).length, 1);
         assert.deepEqual(notesForJoiner(undefined, { address: "10.0.0.2" }), []);

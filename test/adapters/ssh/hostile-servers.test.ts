@@ -227,7 +227,7 @@ describeWithBothClients("a misbehaving SSH server @long", (client) => {
         [
             "ones of the years after quantum computers",
             ["KexAlgorithms sntrup761x25519-sha512@openssh.com"],
-            /no matching key exchange\n +the host offers sntrup761\S+\n +pulumi-mke supports .*curve25519/,
+            /no matching key exchange: the host offers sntrup761\S+;?\s+pulumi-mke supports .*curve25519/,
         ],
         [
             "ones of the last century",

@@ -58,7 +58,7 @@ describe("the error for a host that is unreachable by SSH", () => {
             assert.equal(error.retryable, false);
             assert.match(
                 error.message,
-                new RegExp(`no matching ${what}\n +the host offers ${found}\n +pulumi-mke supports [a-z0-9]`),
+                new RegExp(`no matching ${what}:\\s+the host offers ${found};?\\s+pulumi-mke supports [a-z0-9]`),
             );
             assert.match(error.message, new RegExp(`sshd -T \\| grep -i ${setting}`));
             assert.ok(!/kex-strict|ext-info/.test(error.message));

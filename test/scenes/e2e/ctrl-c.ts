@@ -22,7 +22,7 @@ export async function assertStopsAtCtrlC(scene: EndToEndScene, removeAll: () => 
     const nodes = () => sim.cluster.store.list(RESOURCES.nodes);
     const first = (await until(() => nodes().find(({ spec }) => spec?.["unschedulable"]))).metadata.name;
     engine.interrupt();
-    assert.match(await said, /the run was cancelled before this node's turn/);
+    assert.match(await said, /the run was cancelled before it reached this node/);
     assert.match(engine.output.join(""), /Ctrl-C: nodes that have begun/);
     assert.deepEqual(installed(scene), ["c1", ...WORKERS]);
     assert.deepEqual(

@@ -65,7 +65,10 @@ describeScenes("an upgrade by another tool", __filename, [
             createAutopilotPlan(scene.sim);
             await scene.wait(900);
             await scene.refresh();
-            assert.equal(scene.warnings.match(/plan autopilot has not advanced.*delete plan autopilot/g)?.length, 1);
+            assert.equal(
+                scene.warnings.match(/plan autopilot has not advanced.*\n.*delete plan autopilot/g)?.length,
+                1,
+            );
             const workers = [{ name: "w1", state: "SignalSent", lastUpdatedTimestamp: new Date().toISOString() }];
             const status = { state: "SchedulableWait", commands: [{ k0supdate: { workers } }] };
             scene.sim.cluster.store.update(AUTOPILOT_PLANS, "autopilot", (plan) => void (plan.status = status));

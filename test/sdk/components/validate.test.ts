@@ -85,7 +85,10 @@ describe("the inputs of a component", () => {
             await resolveOutput(
                 pool({ hosts: ["10.0.3.1"], machine: () => ({ triggers: [1], nodeName: "a", taints: [] }) }).drift,
             );
-            assert.match(String(warn.mock.calls[0]?.arguments[0]), /`machine` returned taints, but only host/);
+            assert.match(
+                String(warn.mock.calls[0]?.arguments[0]),
+                /`machine` returned taints, which is ignored\n +only host/,
+            );
         } finally {
             warn.mock.restore();
         }

@@ -48,7 +48,10 @@ describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], install: 
 
     it("stops removing a pool after one Ctrl-C, and keeps the node whose removal had started", async () => {
         for (const worker of [w1, w2]) await runOn(worker, "touch /root/hold");
-        const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
+        const run = assert.rejects(
+            lab().engine.up(program([c1], [])),
+            /the run was cancelled before it reached this node/,
+        );
         await eventually(180, async () => assert.equal((await leavingWorkers()).length, 1));
         lab().engine.interrupt();
         await eventually(30, async () => assert.match(lab().output, /Ctrl-C: nodes that have begun/));
