@@ -21,7 +21,11 @@ import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outp
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
+import { HeadStart } from "../basics/head-start";
 import { RetryWindow } from "../basics/retry-window";
+
+/** Milliseconds. About as long as a controller's join, so that a slow upload cannot delay the later joins. */
+const UPLOAD_HEAD_START = 10_000;
 
 /** A k0s binary that was copied to a host ahead of its join. */
 interface PrefetchedBinary {
@@ -51,6 +55,8 @@ class ClusterMemory {
     readonly withdrawals: WithdrawalReceipts = new Map();
     readonly backups: RunBackups = {};
     readonly retryWindow = new RetryWindow();
+    /** Uploads share this machine's bandwidth. One controller gets k0s first, and joins while the others receive it. */
+    readonly controllerUploads = new HeadStart(UPLOAD_HEAD_START);
     /** The changes of settings that this run has made on controllers. */
     readonly settingChanges: FinishedChange[] = [];
     /** The warnings of undeclared settings that adoptions have printed, each with the first node that had them. */

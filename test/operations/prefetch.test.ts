@@ -45,6 +45,21 @@ describe("copying k0s to a large pool in advance", function () {
     });
 });
 
+describe("copying k0s to controllers that join together", function () {
+    this.timeout("2m");
+    let world: TestCluster;
+    afterEach(() => world.close());
+
+    it("completes one upload before it starts the next, and reads the source once", async () => {
+        world = await TestCluster.start([]);
+        await Promise.all([world.create("c2"), world.create("c3")]);
+        const details = world.sim.events.map(({ detail }) => detail);
+        const uploads = details.filter((detail) => /^upload-(begin|finish)$/.test(detail));
+        assert.deepEqual(uploads.slice(0, 4), ["upload-begin", "upload-finish", "upload-begin", "upload-finish"]);
+        assert.equal(world.sim.events.filter(({ kind, host }) => kind === "stream" && host === "c1").length, 1);
+    });
+});
+
 describe("copying a worker's image bundle in advance", function () {
     this.timeout("2m");
     const IMAGES = "/var/lib/k0s/images";

@@ -106,7 +106,8 @@ export class Prefetch {
         const dependentCount = wantsBinary ? this.copyToDependents(source, access) : 0;
         const isOtherControllerJoining = run.inFlight.listJoiningControllers(inputs).length > 0;
         const isOtherNodeJoining = dependentCount > 0 || isOtherControllerJoining;
-        if (wantsBinary && isOtherNodeJoining) await this.copyBinary(receiver, source);
+        const uploads = run.clusterOf(facts.cluster.helperController.clusterId).controllerUploads;
+        if (wantsBinary && isOtherNodeJoining) await this.copyBinary({ ...receiver, uploads }, source);
         if (isOtherControllerJoining && allowsEarlyCopy(hostFacts, inputs, inputs.k0s.version ?? source.version))
             await this.copyBundles(receiver);
     }

@@ -2,6 +2,7 @@ import type { Host } from "../../adapters/host";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
+import type { HeadStart } from "../../basics/head-start";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, RefusedError } from "../../basics/errors";
 import { copyFromHelper } from "../../cluster/copy-from-helper";
@@ -99,7 +100,15 @@ async function ensureBinary(
 }
 
 /** A host that receives a binary. No lock is needed. */
-export type BinaryTarget = RegistryContext & Pick<HostContext, "target" | "hostFacts">;
+export interface BinaryTarget extends RegistryContext, Pick<HostContext, "target" | "hostFacts"> {
+    /** Orders this upload among those to other hosts. */
+    readonly uploads?: HeadStart;
+}
+
+function upload({ target, uploads }: BinaryTarget, ...args: Parameters<Host["putExecutable"]>): Promise<void> {
+    const put = (): Promise<void> => target.putExecutable(...args);
+    return uploads?.run(put) ?? put();
+}
 
 /**
  * Writes the binary from the source that the inputs specify, or calls `fallback` if they specify none. Returns a
@@ -123,7 +132,7 @@ async function transferBinaryOnce(
     const { localPath, downloadUrl, ociArtifact, sha256 } = operation.inputs.k0s;
     if (localPath !== undefined) {
         await withSharedFile(localPath, STAGE, ({ size, content }) =>
-            operation.target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
+            upload(operation, path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
         );
         return "from a local file";
     }
@@ -151,7 +160,7 @@ async function uploadOciBinary(
     const { registry, reference } = await openRegistry(operation, artifact, STAGE);
     const layer = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
     const { content, ...expected } = await openK0s(registry, reference, layer, deadline);
-    await operation.target.putExecutable(path, content, expected, deadline);
+    await upload(operation, path, content, expected, deadline);
     return `from ${reference.registry}`;
 }
 
@@ -185,10 +194,11 @@ export function isHelperCompatible(operation: HostOperation): boolean {
 
 export async function copyBinaryFrom(
     source: BinarySource,
-    { target, hostFacts }: BinaryTarget,
+    receiver: BinaryTarget,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
+    const { target, hostFacts } = receiver;
     const { arch } = source;
     const { address } = source.host;
     const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
@@ -196,7 +206,7 @@ export async function copyBinaryFrom(
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
     const sourcePath = await source.pathOf(deadline);
     await copyFromHelper(source.host, sourcePath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
-        target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
+        upload(receiver, path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;
 }
