@@ -6,7 +6,7 @@
  * 3. c2 takes the lock again and completes its join.
  */
 import { NO_LOCK } from "../../lock/no-lock";
-import { waitForNode } from "../../stages/node/wait-for-node";
+import { waitForNodeAndProcesses } from "../../pipelines/restart";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
 import { InitFailure } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
@@ -45,7 +45,9 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
         isUnderway: true,
     };
     const completeJoin = async (): Promise<JoinResult> => {
-        await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));
+        await withSession(resumedNode, ({ cluster }) =>
+            waitForNodeAndProcesses({ ...voterOperation, cluster, heldLock: NO_LOCK }),
+        );
         resumedNode.isStarting = false;
         const { isForDeadNode } = voterOperation;
         return reconcile(resumedNode, joinTask(run, { ...options, wrapError, isForDeadNode, hasYieldedLock: true }));

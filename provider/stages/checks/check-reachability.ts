@@ -179,6 +179,11 @@ async function filterReachableMembers(
         // The helper is already known to be a reachable member.
         if (host.address === cluster.helperController.address) return [host];
         try {
+            // Any command shows that a member responds. The probe takes a second longer on one that has just joined.
+            if (haveCommonAddress([host.address], peers)) {
+                await host.exists(inputs.dataDir, deadline.within(LOGIN_TIMEOUT));
+                return [host];
+            }
             const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT));
             return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
         } catch (error) {

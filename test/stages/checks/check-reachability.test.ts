@@ -72,6 +72,13 @@ describe("connectivity of a new controller", () => {
         ]);
     });
 
+    it("skips and reports a member that does not respond over SSH", async () => {
+        const off = new ConnectionError({ stage: "connecting", host: "10.0.0.2", what: "no connection to port 22" });
+        const { calls, lines } = await check({}, {}, [], { c2: { exists: () => Promise.reject(off) } });
+        assert.deepEqual(callsStartingWith(calls, "c2 probePort"), []);
+        assert.match(lines.join("\n"), /skipping the reachability check from 10.0.0.2/);
+    });
+
     it("skips a listed controller that times out, but fails on any other error", async () => {
         const details = { stage: "probing the host", host: "10.0.0.4", what: "no answer" };
         const limits: number[] = [];
