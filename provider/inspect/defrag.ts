@@ -2,7 +2,7 @@
  * `pulumi-mke defrag`: defragments each etcd member. Holds the control plane's lock (a Lease), unless etcd is too full
  * to store it.
  */
-import { formatMessage } from "../basics/message";
+import { adviceToPaste, formatMessage } from "../basics/message";
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf, isEtcdNearlyFull } from "../model/settings/etcd-quota";
@@ -109,7 +109,13 @@ async function requireLockNotHeld({ kube }: ClusterConnection): Promise<void> {
     throw new LockError({
         stage: DEFRAG_STAGE,
         what: `${lock.owner} holds the control plane's lock for another ${lock.lifetime - lock.renewedAgo} s`,
-        advice: `Run the command again after that. Only if that operation is definitely no longer running: \`kubectl -n ${LOCK_NAMESPACE} delete lease ${CONTROL_PLANE_LEASE}\`.`,
+        advice: [
+            "Run the command again after that.",
+            adviceToPaste(
+                "Only if that operation is definitely no longer running, release its lock:",
+                `kubectl -n ${LOCK_NAMESPACE} delete lease ${CONTROL_PLANE_LEASE}`,
+            ),
+        ],
         topic: "lock-held",
     });
 }

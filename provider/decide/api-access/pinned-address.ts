@@ -59,8 +59,8 @@ export function containsAddress(text: string, address: string): boolean {
 export function pinnedAddressWarning(host: string, usages: readonly string[]): string | undefined {
     if (usages.length === 0) return undefined;
     return formatMessage({
-        what: `the address of ${host} is still used by clients that fail once this controller is removed, unless another takes its address`,
-        evidence: usages,
+        what: `the address of ${host} is still used by clients of the API`,
+        evidence: [usages, "They fail once this controller is removed, unless another takes its address."],
         advice: "Point them at a load balancer, or at a controller that stays.",
     });
 }

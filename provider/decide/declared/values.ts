@@ -1,5 +1,6 @@
 /** Gives each declared value that differs on the host one outcome, from the table `OUTCOMES`. */
 import { adviceText } from "../../basics/errors";
+import { formatMessage } from "../../basics/message";
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
@@ -127,10 +128,11 @@ export function lackingValuesWarning(
     const names = [...lacking, ...taints.map((id) => `taint ${id}`)];
     if (names.length === 0) return undefined;
     const advice = new Set(names.map((name) => applyAdviceFor(name, encryptionFileOf(actualValues?.config))));
-    return (
-        `the node was adopted as it was, and keeps its own values instead of the program's: ${shortList(names, 20)}. ` +
-        adviceText([...advice])
-    );
+    return formatMessage({
+        what: "the node was adopted as it was, and keeps its own values instead of the program's",
+        evidence: shortList(names, 20),
+        advice: [...advice],
+    });
 }
 
 /** No update overwrites a file that pulumi-mke did not create, or changes a fixed setting. */

@@ -105,7 +105,7 @@ export function describeRetired({ plan }: PlannedStack, outcome: string): string
     if (plan.retired.length === 0) return [];
     return [
         `k0s's leader lacks ${shortList(plan.retired)}, and no object of that stack exists, ${outcome}\n` +
-            "To apply it, declare it in `files`. Otherwise delete it on every controller.",
+            "To apply it, declare it in `files`.\nOtherwise delete it on every controller.",
     ];
 }
 

@@ -1,3 +1,4 @@
+import { adviceToPaste } from "../../basics/message";
 import { adviceText } from "../../basics/errors";
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
@@ -28,8 +29,10 @@ export const deleteNode = loggedStage(
             deadline,
             advice: adviceText([
                 "Check the controller that owns the finalizer, or raise `timeouts.leave`.",
-                `If that controller no longer exists, run \`kubectl patch node ${name} --type=merge -p ` +
-                    '\'{"metadata":{"finalizers":null}}\'`.',
+                adviceToPaste(
+                    "If that controller no longer exists, run:",
+                    `kubectl patch node ${name} --type=merge -p '{"metadata":{"finalizers":null}}'`,
+                ),
                 "Then repeat the Pulumi command to finish the removal.",
             ]),
             timeoutsToRaise: ["timeouts.leave"],

@@ -69,8 +69,8 @@ describeScenes("declared values that differ on the host", __filename, [
             const extraArgs = { "audit-log-maxage": "30", "event-ttl": "declared-secret" };
             const program = { per: { c2: { k0sConfig: { spec: { api: { extraArgs } } } } }, args: { pool: worker } };
             const assertWarned = (): void => {
-                assert.match(scene.warnings, /program's: spec\.api\.extraArgs\.event-ttl\. /);
-                assert.match(scene.warnings, /program's: --iptables-mode, \/etc\/issue, taint tier:NoSchedule\. /);
+                assert.match(scene.warnings, /program's\s+spec\.api\.extraArgs\.event-ttl\n/);
+                assert.match(scene.warnings, /program's\s+--iptables-mode, \/etc\/issue, taint tier:NoSchedule\n/);
                 assert.doesNotMatch(scene.log.join("\n"), /-secret/);
             };
             await scene.up(program);

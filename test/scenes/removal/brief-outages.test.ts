@@ -151,7 +151,7 @@ describeScenes("a node that is briefly down", __filename, [
             scene.apps.add({ name: "web", on: ["w1"] });
             scene.sim.getHost("w1").stopService();
             await scene.up(SHRUNK);
-            assert.match(scene.warnings, /w1 is erased without a drain, because its kubelet is down.*default\/web-/);
+            assert.match(scene.warnings, /w1 is erased without a drain, because its kubelet is down\s+.*default\/web-/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },

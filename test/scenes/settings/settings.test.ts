@@ -145,7 +145,7 @@ describeScenes("changed k0s settings", __filename, [
         async play(scene) {
             await editByHand(scene, ["spec", "api", "extraArgs", "v"], "4");
             assert.equal(await restartsDuring(scene, () => scene.up(withSpec({}))), "");
-            assert.match(scene.warnings, /spec.api.extraArgs.v stays in k0s.yaml.*`null`/);
+            assert.match(scene.warnings, /spec.api.extraArgs.v stays in k0s.yaml.*\n.*`null`/);
             await scene.up(withApiArgs({ v: null }));
             assert.deepEqual(holdersOf(scene, "extraArgs"), []);
         },

@@ -177,7 +177,10 @@ describeScenes("a change after which a controller rejects writes", __filename, [
             const { files } = scene.sim.getHost("c1");
             await scene.up(withAuthorizer("RBAC"));
             const error = await scene.tryUp(withAuthorizer("AlwaysDeny"));
-            assert.match(error, /old files were restored, and writes work again. The program changed \/etc\/k0s\/auth/);
+            assert.match(
+                error,
+                /old files were restored, and writes work again.\sThe program changed \/etc\/k0s\/auth/,
+            );
             assert.equal(files.text(AUTHORIZERS), "RBAC");
             scene.once(() => files.text(AUTHORIZERS) !== "RBAC", scene.kill);
             await scene.tryUp(withAuthorizer("AlwaysDeny"));

@@ -32,7 +32,7 @@ describeScenes("what a run reports about a moved volume", __filename, [
             for (const { metadata } of store.list(RESOURCES.volumes))
                 store.update(RESOURCES.volumes, metadata.name, (volume) => void Object.assign(volume.metadata, marks));
             await scene.up(REPLACED);
-            assert.match(scene.warnings, new RegExp(`${manager} manages .* manifest to w4`));
+            assert.match(scene.warnings, new RegExp(`${manager} manages .*\n.* manifest to w4`));
         },
     })),
 ]);

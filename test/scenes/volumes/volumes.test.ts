@@ -74,7 +74,7 @@ describeScenes("data on a node that leaves", __filename, [
             scene.apps.add(DB);
             scene.apps.add({ ...DB, name: "queue", volume: "zonal" });
             const error = await scene.tryUp(REPLACED);
-            assert.match(error, /volumes: "move".* Add a node/);
+            assert.match(error, /volumes: "move".*\nAdd a node/);
             assert.doesNotMatch(error, /deleteLocalData/);
         },
     },

@@ -35,7 +35,7 @@ describe("waiting for the Node", () => {
         const world = joining(node("w1", { ready: false, notReadyReason }));
         await assert.rejects(
             wait(world),
-            /NotReady \(PLEG is not healthy: .* active too long ago; threshold is 3m0s\)/,
+            /NotReady\s+\(PLEG is not healthy: .* active too long ago; threshold is 3m0s\)/,
         );
     });
 

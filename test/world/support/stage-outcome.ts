@@ -21,7 +21,9 @@ export async function stageOutcome(
 ): Promise<Outcome> {
     await run(seconds === undefined ? operation : withTimeouts(operation, seconds));
     const { text = "", from: logLevel = "normal" } = logEntries.at(-1) ?? {};
-    const message = / … (?<outcome>.*) after \d+\.\d s$/s.exec(text)?.groups?.["outcome"];
+    // The duration ends the first line.
+    const [, summary, evidence = ""] = / … (.*) after \d+\.\d s(\n[^]*)?$/.exec(text) ?? [];
+    const message = summary === undefined ? undefined : summary + evidence;
     assert.ok(message !== undefined, `the last line is not a stage's outcome: ${text}`);
     if (message.startsWith(WARNING_PREFIX)) return withWarning(message.slice(WARNING_PREFIX.length));
     // Stages return these two kinds of outcome together with a log level, and other outcomes as plain text.
