@@ -147,7 +147,7 @@ describe("connectivity of a new controller", () => {
         (...paths: readonly string[]) =>
         (error: Error) => {
             assert.ok(error instanceof RefusedError);
-            assert.equal(error.details.what, paths.join("; "));
+            assert.deepEqual(error.details.what.replace(/ \(and \d+ more\)/, "").split("\n  "), paths);
             return true;
         };
 
