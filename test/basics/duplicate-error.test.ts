@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { withoutDuplicateError } from "../../provider/basics/duplicate-error";
@@ -20,6 +21,19 @@ describe("an error that Pulumi prints", () => {
         const error = new RefusedError({ stage: "planning the operation", what: "it may not go", topic: "quorum" });
         assert.equal(await printed(error), "c2: failed; see the error for details");
         assert.match(error.message, /^planning the operation: it may not go\nRunbook: /);
+    });
+
+    it("is left out of the console, unlike other text", () => {
+        const script = `
+            const { withoutDuplicateError } = require("../../provider/basics/duplicate-error");
+            const { RefusedError } = require("../../provider/basics/errors");
+            const refuse = () => Promise.reject(new RefusedError({ stage: "planning", what: "it may not go" }));
+            withoutDuplicateError("c2", refuse).catch((error) => {
+                console.error(error + ": " + error.stack);
+                console.error("another provider failed");
+            });`;
+        const { stderr } = spawnSync(process.execPath, ["-e", script], { cwd: __dirname, encoding: "utf8" });
+        assert.equal(stderr, "another provider failed\n");
     });
 
     it("keeps its stack if it is unexpected", async () => {

@@ -100,7 +100,7 @@ describe("an operation", () => {
         sim.getHost("w2").powerOff();
         await sim.runFor(200);
         const log = await captureLog(() => world.update("w1", w1.id, w1.outs, upgrade));
-        assert.match(log.join("\n"), /upgrade deferred: .*maxNotReadyWorkers.*kubectl delete node w2/);
+        assert.match(log.join("\n"), /upgrade deferred: [^]*maxNotReadyWorkers[^]*kubectl delete node w2/);
     }).timeout("2m");
 });
 

@@ -143,7 +143,7 @@ describe("the live preview of a replacement", () => {
         const host = scene.host("c4");
         assert.match(
             await scene.preview("c3", { host }),
-            /^c3: warning: the join would be refused: .*PULUMI_MKE_REMOVE/,
+            /^c3: warning: the join would be refused: [^]*PULUMI_MKE_REMOVE/,
         );
         const output = await withEnvironment({ PULUMI_MKE_REMOVE_UNREACHABLE: "10.77.0.13" }, () =>
             scene.preview("c3", { host }),

@@ -79,7 +79,7 @@ describeEngine("a live preview through the engine", (start) => {
             components(scene, { a: "c1" }, workers, { preview: "live", drain: { protection: "strict" } });
         await scene.engine.up(withWorkers("w1", "w2"));
         addDatabase(scene.sim, "w2", 0);
-        await assert.rejects(scene.engine.preview(withWorkers("w1")), /would be refused: .*exists only on Node w2/);
+        await assert.rejects(scene.engine.preview(withWorkers("w1")), /would be refused: [^]*exists only on Node w2/);
         await withEnvironment({ PULUMI_MKE_PREVIEW: "offline" }, () => scene.engine.preview(withWorkers("w1")));
     });
 

@@ -8,7 +8,7 @@ const ONE = { plain: true, role: "controller+worker", cp: "c1", pools: { pool: "
 const THREE = { ...ONE, cp: "c1 c2 c3" };
 const REPLACED = { cp: "c1 c2 c3=c4" };
 const SSD = { labels: { disk: "ssd" } };
-const NO_NODE = /the removal of \S+ would be refused: .*no remaining Node suits the node affinity/;
+const NO_NODE = /the removal of \S+ would be refused: .*\s+no remaining Node suits the node affinity/;
 const hasLeftEtcd: Matcher = (event) => serviceActionOf(event) === "end";
 const claimsC3: Matcher = ({ detail, values }) =>
     detail.includes("/nodes/c3") && values?.["body"]?.includes("pulumi-mke/token") === true;

@@ -62,7 +62,7 @@ describeScenes("the preview of a plain edit", __filename, [
         async play(scene) {
             const minor = upgradeTo(scene.sim, "v1.37.0+k0s.0");
             for (const cp of ["c1 c2 - c4", "- - - c4 c5 c6"])
-                assert.match(await scene.preview({ cp, all: minor }), /would be refused: Pulumi would remove/);
+                assert.match(await scene.preview({ cp, all: minor }), /would be refused: .*\s+Pulumi would remove/);
             await previewLog(scene, { cp: "c1 c2 c4", all: minor });
             await previewLog(scene, { cp: "c1 c2 - c4", plane: minor });
         },

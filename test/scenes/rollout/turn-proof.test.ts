@@ -172,7 +172,7 @@ describeScenes("a node's turn", __filename, [
             await scene.tryUp(inPool(SETTING));
             await scene.wait();
             await scene.up({ args: { other: SETTING } });
-            assert.match(scene.warnings, /deferred.*--refresh/);
+            assert.match(scene.warnings, /deferred[^]*--refresh/);
             await scene.refresh();
             await scene.up({ args: { other: SETTING } });
             assert.equal(scene.sim.events.filter(isRestart).at(-1)?.host, "w2");

@@ -67,6 +67,11 @@ function failedRefreshes({ failures }: Command): string[] {
     );
 }
 
+/** A long first line is broken at a space or a semicolon. */
+function wordsOf(text: string): string {
+    return text.replace(/[;\s]+/g, " ");
+}
+
 /** A fault of the cluster may be printed for any resource. Drift that `up` does not repair must be a warning. */
 function unprintedDrift({ seenOutputs, announcements: { lines } }: Command): string[] {
     const warnings = lines.filter((line) => line.includes("warning: "));
@@ -74,7 +79,8 @@ function unprintedDrift({ seenOutputs, announcements: { lines } }: Command): str
         const isMissingFrom = (printed: readonly string[], entry: Drift): boolean =>
             !printed.some(
                 (line) =>
-                    line.includes(describeDrift(entry)) && (line.startsWith(`${name}: `) || isClusterDrift(entry)),
+                    wordsOf(line).includes(wordsOf(describeDrift(entry))) &&
+                    (line.startsWith(`${name}: `) || isClusterDrift(entry)),
             );
         return [
             ...parseStoredDrift(outs).filter((entry) => isMissingFrom(lines, entry)),
