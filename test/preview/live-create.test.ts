@@ -49,7 +49,7 @@ describe("the live preview of a new node", () => {
         scene.host("w1");
         scene.sim.getHost("w1").files.write("/etc/motd", "theirs");
         const files = { "/etc/motd": { content: "ours" } };
-        assert.match(await scene.preview("w1", { files }), /^w1: warning: .* would overwrite .*\/etc\/motd/);
+        assert.match(await scene.preview("w1", { files }), /^w1: warning: .* would overwrite .*\s+\/etc\/motd/);
         scene.newRun();
         const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/typo.yaml" } } } };
         scene.host("c2");

@@ -35,14 +35,17 @@ describe("the live preview of a replacement", () => {
         addDatabase(scene.sim, "w1", 1);
         await assert.rejects(scene.preview("w1", { host: scene.host("w2") }), {
             name: "RefusedError",
-            message: /would be refused: .*volume disk .*pod shop\/db-0[^]*PULUMI_MKE_PREVIEW=offline/,
+            message: /would be refused: .*\s+volume disk .*pod shop\/db-0[^]*PULUMI_MKE_PREVIEW=offline/,
         });
     });
 
     it("only warns of that volume while the new host is unknown", async () => {
         await scene.adopt(["w1"]);
         addDatabase(scene.sim, "w1", 1);
-        assert.match(await scene.preview("w1", { host: UNKNOWN }), /^w1: warning: .* would be refused: .*volume disk/m);
+        assert.match(
+            await scene.preview("w1", { host: UNKNOWN }),
+            /^w1: warning: .* would be refused: .*\s+volume disk/m,
+        );
     });
 
     it('fails for that volume, or for a budget, under "v1" although the new host is unknown', async () => {
@@ -53,7 +56,7 @@ describe("the live preview of a replacement", () => {
         };
         assert.match(await preview({}), /the removal of \S+ passes the preview's checks/);
         addDatabase(scene.sim, "w1", 2);
-        await assert.rejects(preview({}), { message: /would be refused: .*volume disk/ });
+        await assert.rejects(preview({}), { message: /would be refused: .*\s+volume disk/ });
         await assert.rejects(preview({ rules: [{ selector: "app=db", volumes: "discard" }] }), {
             message: /budget shop\/db holds db-0/,
         });
