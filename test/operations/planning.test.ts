@@ -311,7 +311,7 @@ describe("a refusal after an interrupted run", () => {
             };
             assert.match(
                 messageOf(decideUpdate(facts(asked, keyed, begun))),
-                / Nothing more was changed on this node\./,
+                /\nNothing more was changed on this node\./,
             );
         }
         const others = { record: record("remove", { owner: "organization/other/dev/x" }) };

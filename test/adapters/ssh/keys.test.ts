@@ -133,7 +133,7 @@ describeWithBothClients("a key that a real sshd knows", (client) => {
                 assert.match(execFileSync("ssh-add", ["-l"], { env, encoding: "utf8" }), /ED25519-SK[^]*ED25519-CERT/);
                 await assert.rejects(
                     logIn({ agentSocketPath: agent.socket }),
-                    /authentication failed for user root \(tried: SSH agent\)\n.*certificate in the SSH agent was not used\n.*\nFIDO keys in an agent need .*\n {4}openSsh: \{ client: true \}\n/,
+                    /authentication failed for user root \(tried: SSH agent\)\n.*certificate in the SSH agent was not used\n[^]*\nFIDO keys in an agent need .*\n {4}openSsh: \{ client: true \}\n/,
                 );
                 agent.add(plain);
                 await logIn({ agentSocketPath: agent.socket });

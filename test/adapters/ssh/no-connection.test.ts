@@ -74,12 +74,15 @@ describe("the error for a host that is unreachable by SSH", () => {
         first.catch(() => undefined);
         // It waits for the dialling of the one before.
         const error = await failureOf(endpoint.hostKeyFingerprint(Deadline.after(1, "timeouts.connect")));
-        const [said, advice = ""] = error.message.split("\n");
+        const [said, ...advice] = error.message.split("\n");
         assert.equal(
             said,
             `connecting on ${HOST}: timed out connecting to port ${port} (timeouts.connect): no response`,
         );
-        assert.match(advice, /the host is up, sshd is running.*\n.*`connection\.port`.*\n.*raise `timeouts\.connect`/);
+        assert.match(
+            advice.join("\n"),
+            /the host is up, sshd is running.*\n.*`connection\.port`.*\n.*raise `timeouts\.connect`/,
+        );
         silent.forEach((socket) => socket.destroy());
     });
 
@@ -108,7 +111,7 @@ describe("the error for a host that is unreachable by SSH", () => {
         );
         assert.match(
             error.message,
-            /connection refused on port \d+ \(after 2 attempts\)\n.*raise `connection\.dialErrorLimit`/,
+            /connection refused on port \d+ \(after 2 attempts\)\n[^]*raise `connection\.dialErrorLimit`/,
         );
     });
 });

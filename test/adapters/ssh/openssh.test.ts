@@ -172,7 +172,7 @@ describe("connection.openSsh with a real sshd", () => {
             const rejected = {
                 name: "ConnectionError",
                 retryable: false,
-                message: /ProxyJump.*Host key verification failed/,
+                message: /ProxyJump[^]*Host key verification failed/,
             };
             await assert.rejects(logIn(lines), rejected);
         } finally {
