@@ -49,7 +49,9 @@ describe("the checks of a join", function () {
                 sim.getHost("c2").files.write(path, "");
             await check(old, auditPolicy("/etc/k0s/kept.yaml"));
             for (const path of ["/etc/k0s/typo.yaml", "/var/lib/k0s/erased.yaml"])
-                await assert.rejects(check(old, auditPolicy(path)), { message: new RegExp(`exist neither .*${path}`) });
+                await assert.rejects(check(old, auditPolicy(path)), {
+                    message: new RegExp(`exist neither .*\\n.*${path}`),
+                });
         });
 
         it("let `files` replace only what the reset deletes, and read each source", async () => {
@@ -101,7 +103,7 @@ describe("the checks of a join", function () {
         await assert.rejects(rebuild({ preflight: { minCpus: 64 } }), { message: /cannot be added again: CPUs/ });
         await assert.rejects(rebuild({ k0s: { version: "v1.31.9+k0s.0" } }), { topic: "version-mismatch" });
         await assert.rejects(rebuild({ preflight: { minDiskMiB: 1e9 }, ...auditPolicy("/etc/k0s/typo.yaml") }), {
-            message: /cannot be added again: .*typo\.yaml/,
+            message: /cannot be added again: .*\n.*typo\.yaml/,
         });
         assert.deepEqual(
             sim.events.slice(since).filter(({ kind, detail }) => kind === "program" && !READ_ONLY_SCRIPTS.has(detail)),
@@ -114,7 +116,7 @@ describe("the checks of a join", function () {
         const plan = async (more: RawObject = {}): Promise<string> => {
             const inputs = completeInputs("controller", nodeInputsFor(sim, "c3", more));
             const { create } = await dryRun(newRun(), inputs, undefined);
-            return create.kind === "refuse" ? create.what : create.steps.kind;
+            return create.kind === "refuse" ? [create.what, ...create.evidence].join("\n") : create.steps.kind;
         };
         assert.equal(await plan(), "join");
         assert.match(await plan({ preflight: { minCpus: 64 } }), /^CPUs: \d+ found/);

@@ -209,7 +209,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             await killAt(scene, isStarted, WITH_C4);
             scene.stack.pendingCreates.clear();
             await scene.up();
-            assert.match(scene.warnings, /^c4: .*had `protect` or `retainOnDelete`.*declare 10\.93\.0\.14 as "c4"/m);
+            assert.match(scene.warnings, /^c4: .*had `protect` or `retainOnDelete`.*declare 10\.93\.0\.14 as "c4"/ms);
             assert.deepEqual(scene.erased, []);
             await scene.up(WITH_C4);
             await scene.up();
@@ -315,7 +315,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             const pending = [...scene.stack.pendingCreates];
             scene.stack.pendingCreates.clear();
             await scene.up();
-            assert.match(scene.warnings, /c4 .* does not show whether the node was released/);
+            assert.match(scene.warnings, /c4 .*\n.* does not show whether the node was released/);
             assert.deepEqual(scene.erased, []);
             for (const entry of pending) scene.stack.pendingCreates.add(entry);
             await scene.up();
@@ -438,7 +438,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         start: PLAIN,
         async play(scene) {
             await killAt(scene, isStarted, NEW_C3);
-            assert.match(await scene.preview({ cp: "c1 c2 c4" }), /join as "c3" was interrupted.*"takeOver"/);
+            assert.match(await scene.preview({ cp: "c1 c2 c4" }), /join as "c3" was interrupted.*\n.*"takeOver"/);
             await scene.up({ cp: "c1 c2 c4", per: { c4: { adopt: "takeOver" } } });
             await assertCluster(scene, "c1 c2 c4 w1 w2");
         },

@@ -133,7 +133,7 @@ async function refuse(scene: Scene, need: Need, hosts: string): Promise<string> 
     await need.use?.(scene);
     await scene.wait(30);
     assert.equal(await scene.preview(workers(hosts)), "");
-    assert.match(scene.warnings, /the successor of w1 would not get .*the old node's removal is refused/);
+    assert.match(scene.warnings, /the successor of w1 would not get [^]*the old node's removal is refused/);
     const errors = await scene.tryUp(workers(hosts));
     assert.match(errors, need.refusal);
     assert.match(errors, /#undeclared-settings/);
@@ -235,7 +235,7 @@ describeScenes("a node's undeclared settings", __filename, [
             await runGpuOperator(scene, "w1 w2");
             await scene.up(workers("w1=w3 w2"));
             assert.deepEqual(scene.erased, ["w1"]);
-            assert.match(scene.warnings, /w3 lacks .* containerd drop-in \S+nvidia.toml\. /);
+            assert.match(scene.warnings, /w3 lacks .*\s+containerd drop-in \S+nvidia.toml$/m);
         },
     },
     {
@@ -278,7 +278,7 @@ describeScenes("a node's undeclared settings", __filename, [
             await scene.up(workers("w3 w2"));
             assert.match(
                 scene.warnings,
-                /w3 lacks .*label .*taint .*flag .*kubelet argument .*drop-in .*variable .*static pod/,
+                /w3 lacks .*label .*taint .*flag .*kubelet argument .*drop-in .*variable .*static pod/s,
             );
             assert.doesNotMatch(scene.warnings, /hunter2/);
             await scene.up({ ...workers("w3 w4"), per: { w4: inputs } });
@@ -295,7 +295,7 @@ describeScenes("a node's undeclared settings", __filename, [
                 assert.match(await scene.tryUp(workers("w1=w3 w2=w4")), UNDECLARED, `${attempt}`);
             assert.deepEqual([scene.erased, ingress.serving], [[], 2]);
             assert.equal(await scene.preview(workers("w1=w3 w2=w4")), "");
-            assert.match(scene.warnings, /the successor of w1 would not get .*ingress selects it/);
+            assert.match(scene.warnings, /the successor of w1 would not get [^]*ingress selects it/);
         },
     },
     {
@@ -367,7 +367,7 @@ describeScenes("a node's undeclared settings", __filename, [
             await addIngress(scene);
             await scene.up(workers("w1 w2 w3 w4"));
             await scene.up(workers("w3 w4"));
-            assert.match(scene.warnings, /the removal loses .* \(DaemonSet default\/ingress selects it/);
+            assert.match(scene.warnings, /the removal loses .*\n.* \(DaemonSet default\/ingress selects it/);
         },
     },
     {
@@ -402,11 +402,14 @@ describeScenes("a node's undeclared settings", __filename, [
             runCloudController(scene, "w1 w2");
             const edit = (inputs: SharedInputs) => ({ per: { w1: { triggers: ["new"], ...inputs } } });
             const errors = await scene.preview(edit({}));
-            assert.match(errors, /its successor would not get .*--enable-cloud-provider \(Node w1 has a providerID\)/);
+            assert.match(
+                errors,
+                /its successor would not get [^]*--enable-cloud-provider \(Node w1 has a providerID\)/,
+            );
             assert.match(await scene.tryUp(edit({})), UNDECLARED);
             assert.deepEqual(scene.erased, []);
             await scene.up(edit({ installFlags: pasted(errors).installFlags ?? [] }));
-            assert.match(scene.warnings, /its successor would not get .* label example.com\/edge/);
+            assert.match(scene.warnings, /its successor would not get [^]* label example.com\/edge/);
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },
@@ -440,13 +443,13 @@ describeScenes("a node's undeclared settings", __filename, [
             ),
         },
         async play(scene) {
-            assert.match(scene.warnings, /not declare: flag --debug\. /);
+            assert.match(scene.warnings, /not declare\s+flag --debug$/m);
             assert.equal(await scene.preview({ cp: "c1 c2" }), "");
             assert.doesNotMatch(scene.warnings, UNDECLARED);
             assert.equal(await scene.preview({ cp: "c1 c2 c4" }), "");
-            assert.match(scene.warnings, /the successor of c3 would not get .* not declare: flag --debug\. /);
+            assert.match(scene.warnings, /the successor of c3 would not get .* not declare\s+flag --debug$/m);
             await scene.up({ cp: "c1 c2 c4" });
-            assert.match(scene.warnings, /its successor c4 lacks .* not declare: flag --debug\. /);
+            assert.match(scene.warnings, /its successor c4 lacks .* not declare\s+flag --debug$/m);
         },
     },
     {

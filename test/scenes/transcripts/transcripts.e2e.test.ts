@@ -106,7 +106,7 @@ describeEngine("what Pulumi prints", (start) => {
             "controller-1": "c1",
             "worker-1": "w1",
             "worker-2": "w2",
-            "worker-3": ["w3", { drain: { timeout: 2 } }],
+            "worker-3": ["w3", { drain: { timeout: 4 } }],
         } satisfies Record<string, Node>;
         const { up, preview } = stackOn(scene, nodes);
         const recorder = new Recorder(scene.engine);

@@ -52,7 +52,7 @@ export class Announcements {
         if (effect !== "") return this.add(this.machines.get(resource), announcedBy(effect));
         // The first operation after a kill does this, possibly before the controller's `diff` (safety.md 42).
         this.add(this.resolve(/warning: (\S+) is rolled back to .*: k0s restarts/.exec(line)?.[1]), ["restart"]);
-        const [, name = ""] = /^(\S+): warning: .*ERASED/.exec(line) ?? [];
+        const [, name = ""] = /^(\S+): warning: .*ERASED/s.exec(line) ?? [];
         // A successor may have the name of its dead predecessor, so the address decides.
         const address = line.split(` ${name} (`)[1]?.replace(/\).*/s, "");
         if (address !== undefined || !this.machines.has(name)) this.add(this.resolve(address ?? name), REMOVAL);
