@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { MARKER_PATH } from "../../../../provider/adapters/host/probe";
 import { serviceActionOf } from "../../engine/events";
-import { deleteEtcdData, moveToOtherCluster, removeMember, resetK0s } from "../../engine/manual-changes";
+import {
+    deleteEtcdData,
+    moveToOtherCluster,
+    removeMember,
+    resetK0s,
+    startStandalone,
+} from "../../engine/manual-changes";
 import type { Scene, SceneStart } from "../../engine/scene";
 import { RESOURCES, type SimHost, type Simulation } from "../../sim";
 import { CONTROLLERS, DROP_C3, DROP_W1, PERMITTED, type Situation, TWO_WORKERS } from "./situation";
@@ -68,6 +74,34 @@ export const IDENTITY_SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /cannot be rebuilt: .* places the etcd data in \/srv\/etcd/,
     },
 
+    "second-etcd-cluster": {
+        start: CONTROLLERS,
+        prepare: ({ sim }) => startStandalone(sim.getHost("c3")),
+        startsBroken: true,
+        edit: DROP_C3,
+        refusal: /the host's etcd belongs to a separate cluster/,
+    },
+
+    // Directories (safety.md 15)
+    "other-directory": {
+        start: TWO_WORKERS,
+        prepare: (scene) => editOutputs(scene, "w1", { kubeletRootDir: "/srv/kubelet", directories: undefined }),
+        edit: DROP_W1,
+        refusal: /the directories that k0s uses differ from the program/,
+    },
+    "unconfirmed-kubelet-directory": {
+        start: TWO_WORKERS,
+        prepare(scene) {
+            const host = scene.sim.getHost("w1");
+            host.stopService();
+            resetK0s(host);
+            editOutputs(scene, "w1", { kubeletRootDir: "/srv", directories: undefined });
+            host.files.write("/srv/photos/1.jpg", "photo");
+        },
+        edit: DROP_W1,
+        refusal: /cannot confirm that kubeletRootDir belongs to this node/,
+    },
+
     // Other machines and clusters (safety.md 4 and 24)
     "other-machine": {
         start: PERMITTED_CONTROLLERS,
@@ -113,6 +147,13 @@ export const IDENTITY_SITUATIONS: Readonly<Record<string, Situation>> = {
         startsBroken: true,
         ...DESTROY,
         refusal: /the host belongs to another cluster: it is not reset/,
+    },
+    "last-controller-unreachable": {
+        start: LAST_CONTROLLER,
+        // The cluster keeps running, so a delete that succeeded would abandon it.
+        prepare: ({ sim }) => sim.getHost("c1").addFirewallRule({ port: 22 }),
+        ...DESTROY,
+        refusal: /A network outage looks the same as a cluster that no longer exists/,
     },
     "last-controller-other-member": {
         start: LAST_CONTROLLER,
