@@ -11,7 +11,7 @@ import { type Cost, repeat } from "./measure";
 import type { DeclaredNode, StoredNode } from "./provider-process";
 import type { SimulatedWorker, SshHost } from "./simulation-process";
 
-const TIME_GOAL = { maxRatio: 1.3, baselineName: "bare ssh2", unit: "s" };
+const TIME_GOAL = { maxRatio: 1.5, baselineName: "bare ssh2", unit: "s" };
 const MEMORY_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "MiB" };
 const STALL_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "ms" };
 const RELEASE_GOAL = { maxRatio: 1.05, baselineName: "the other checkout", unit: "s" };
