@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterConnection } from "./controller";
 import type { SkippedCandidate } from "./no-helper";
 
@@ -16,8 +15,8 @@ export async function connectToFirstUsable<T>(
     inspect: (candidate: T) => Promise<CandidateResult>,
     headStart = HEAD_START,
 ): Promise<{ connection: ClusterConnection | undefined; failures: SkippedCandidate[] }> {
-    const timerAbort = new AbortController();
-    const headStartOver = sleep(headStart, undefined, { signal: timerAbort.signal }).catch(() => undefined);
+    let timer: NodeJS.Timeout | undefined;
+    const headStartOver = new Promise((resolve) => (timer = setTimeout(resolve, headStart)));
     // Indexed like `candidates`, so that the order does not depend on which attempt fails first.
     const failures: (SkippedCandidate | undefined)[] = [];
     let connection: ClusterConnection | undefined;
@@ -43,6 +42,6 @@ export async function connectToFirstUsable<T>(
         await Promise.race([attempts[index], headStartOver]);
     }
     await Promise.race([connectionFound, Promise.all(attempts)]);
-    timerAbort.abort();
+    clearTimeout(timer);
     return { connection, failures: failures.filter((failure) => failure !== undefined) };
 }

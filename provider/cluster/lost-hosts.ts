@@ -33,12 +33,12 @@ export async function failFastIfHostLost<T>(
     const startedAt = performance.now();
     const lostHostDeadline = Deadline.after(lostHostTimeout);
     const result = attempt();
-    const watchAbort = new AbortController();
+    const { whenLost, stopWatching } = unresponsiveHosts.watchForLoss(host);
     // The run may learn that the host is lost only while the attempt is in progress. The short deadline applies as soon
     // as that is known. For any other host, this promise never settles.
-    const timeoutIfLost = unresponsiveHosts
-        .whenLost(host, watchAbort.signal)
-        .then(() => awaitWithDeadline(lostHostDeadline, result, () => new LostHostError(host)));
+    const timeoutIfLost = whenLost.then(() =>
+        awaitWithDeadline(lostHostDeadline, result, () => new LostHostError(host)),
+    );
     try {
         return await Promise.race([result, timeoutIfLost]);
     } catch (error) {
@@ -47,6 +47,6 @@ export async function failFastIfHostLost<T>(
         unresponsiveHosts.markUnresponsive(host, startedAt);
         throw new LostHostError(host);
     } finally {
-        watchAbort.abort();
+        stopWatching();
     }
 }

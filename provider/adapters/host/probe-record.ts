@@ -70,6 +70,8 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     end: "once",
 };
 
+const KEYS: readonly string[] = Object.keys(KEY_CARDINALITY);
+
 /**
  * The output of `scripts/probe.sh`, parsed from `key<TAB>value` lines. An unknown key is an error, and so is a key that
  * occurs more or less often than `KEY_CARDINALITY` allows.
@@ -81,7 +83,7 @@ export class ProbeRecord {
     ) {}
 
     /** `requiredKeys` limits the keys that must be present. */
-    static parse(output: string, address: string, requiredKeys = Object.keys(KEY_CARDINALITY)): ProbeRecord {
+    static parse(output: string, address: string, requiredKeys = KEYS): ProbeRecord {
         const values = new Map<string, string[]>();
         const record = new ProbeRecord(address, values);
         for (const line of output.split("\n").filter((text) => text !== "")) {
@@ -93,7 +95,8 @@ export class ProbeRecord {
             keyValues.push(line.slice(tabIndex + 1));
             values.set(key, keyValues);
         }
-        for (const [key, cardinality] of Object.entries(KEY_CARDINALITY)) {
+        for (const key of KEYS) {
+            const cardinality = KEY_CARDINALITY[key];
             const occurrences = values.get(key)?.length ?? 0;
             if (cardinality === "once" && occurrences === 0 && requiredKeys.includes(key))
                 throw record.malformedOutputError(`no ${key}`);

@@ -20,6 +20,7 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
 };
 
 const cache = new Map<string, string>();
+const bodyCache = new Map<ScriptName, string>();
 
 /**
  * Assembles the shell script to run on a host from the files in `scripts/`. Each file documents its inputs and output.
@@ -28,9 +29,12 @@ const cache = new Map<string, string>();
  * script if the host is no longer the machine that the operation was planned for.
  */
 export function buildScriptBody(name: ScriptName): string {
-    return [loadScript("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(loadScript), loadScript(name)].join(
-        "\n",
-    );
+    const cached = bodyCache.get(name);
+    if (cached !== undefined) return cached;
+    const libraries = (LIBRARIES[name] ?? []).map(loadScript);
+    const body = [loadScript("prelude"), "on_machine", ...libraries, loadScript(name)].join("\n");
+    bodyCache.set(name, body);
+    return body;
 }
 
 export function loadScript(name: string): string {

@@ -81,5 +81,6 @@ function familyOf(cidr: string): "ipv4" | "ipv6" {
 }
 
 function isSameNetwork(cidr: string, otherCidr: string): boolean {
+    if (cidr === otherCidr) return isCidr(cidr);
     return containsCidr(cidr, otherCidr) && containsCidr(otherCidr, cidr);
 }

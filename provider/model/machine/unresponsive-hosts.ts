@@ -31,14 +31,15 @@ export class UnresponsiveHosts {
         return this.lostHosts.has(normalizeAddress(host)) && !this.responsiveHosts.has(normalizeAddress(host));
     }
 
-    /** Resolves once the host counts as lost, unless the signal is aborted first. */
-    whenLost(host: string, signal: AbortSignal): Promise<void> {
-        return new Promise((resolve) => {
-            const listener = (): void => (this.isLost(host) ? resolve() : undefined);
-            this.listeners.add(listener);
-            signal.addEventListener("abort", () => this.listeners.delete(listener));
-            listener();
+    /** `whenLost` resolves once the host counts as lost, unless `stopWatching` is called first. */
+    watchForLoss(host: string): { readonly whenLost: Promise<void>; readonly stopWatching: () => void } {
+        let listener = (): void => undefined;
+        const whenLost = new Promise<void>((resolve) => {
+            listener = () => (this.isLost(host) ? resolve() : undefined);
         });
+        this.listeners.add(listener);
+        listener();
+        return { whenLost, stopWatching: () => void this.listeners.delete(listener) };
     }
 
     has(host: string): boolean {

@@ -44,7 +44,6 @@ export function describeIncompleteVersion(version: unknown): string | undefined 
 /** Negative if `version` is older. Unlike in semver, the build counts: `+k0s.1` follows `+k0s.0`. */
 export function compareVersions(version: string, other: string): number {
     const [a, b] = [splitVersion(version), splitVersion(other)];
-    const compareNumeric = (x: string, y: string): number => x.localeCompare(y, "en", { numeric: true });
     const prereleaseOrder = Number(a.prerelease === "") - Number(b.prerelease === "");
     return (
         compareNumeric(a.core, b.core) ||
@@ -52,6 +51,15 @@ export function compareVersions(version: string, other: string): number {
         compareNumeric(a.prerelease, b.prerelease) ||
         compareNumeric(a.build, b.build)
     );
+}
+
+/** Created once, because `localeCompare` with options creates a collator for every call. */
+let numericCollator: Intl.Collator | undefined;
+
+function compareNumeric(text: string, other: string): number {
+    if (text === other) return 0;
+    numericCollator ??= new Intl.Collator("en", { numeric: true });
+    return numericCollator.compare(text, other);
 }
 
 function splitVersion(version: string): Record<"core" | "prerelease" | "build", string> {

@@ -3,16 +3,20 @@ import { readFormerAddresses } from "../../adapters/k0s/former-addresses";
 import { mayDeleteAddress } from "../../decide/settings/address-change";
 import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
-import type { ClusterFacts } from "../../model/cluster";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { isSameServer } from "../../model/addresses";
 import type { RawObject } from "../../model/raw-object";
 import { parseJoinTokenStatus } from "../../model/membership/worker-group";
 import type { Session } from "./session";
 import { readStoredOutputs, readStoredResources } from "./stored-outputs";
 
+/** The nodes of a refresh share one snapshot. Searching it for each of them would take quadratic time. */
+const groupsBySnapshot = new WeakMap<ClusterFacts, readonly NodeObject[]>();
+
 /** Adds the facts that `nodesThatCount` needs, if the cluster has workers that no stack manages. */
 export async function withWorkerGroup({ run, inputs, cluster }: Session, facts: ClusterFacts): Promise<ClusterFacts> {
-    const group = unmanagedWorkers(facts);
+    const group = groupsBySnapshot.get(facts) ?? unmanagedWorkers(facts);
+    groupsBySnapshot.set(facts, group);
     if (group.length === 0) return facts;
     const runStartedAt = cluster.kube.now() - (performance.now() - run.startedAt);
     const isAnySilent = group.some((node) => !hasHeartbeat(node, facts));

@@ -10,7 +10,7 @@ have() {
     command -v "$1" >/dev/null 2>&1
 }
 
-# limited SECONDS COMMAND…
+# limited SECONDS COMMAND...
 limited() {
     if have timeout; then
         timeout "$@"

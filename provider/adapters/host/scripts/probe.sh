@@ -155,7 +155,7 @@ s@(^|[^a-z0-9])[a-z0-9]{6}\\.[a-z0-9]{16}([^a-z0-9]|\$)@\\1(cut)\\2@g
 s@(--[a-z-]*(token|password|secret)[= ])[^\" ]+@\\1(cut)@g
 s/^/command /p"
 
-# definition FILE…: prints the command lines in a systemd unit or an OpenRC script.
+# definition FILE...: prints the command lines in a systemd unit or an OpenRC script.
 definition() {
     if has_systemd || [ "${1%.service}" != "$1" ]; then
         sed -n '/^ExecStart= *$/!s/^ExecStart=//p' "$@" 2>/dev/null
@@ -180,7 +180,7 @@ $1
 END
 }
 
-# emit_unit ROLE STATES FILE…: prints a service's state and command.
+# emit_unit ROLE STATES FILE...: prints a service's state and command.
 emit_unit() {
     emit "unit-$1" "$2"
     unit=$1
