@@ -43,6 +43,8 @@ function glitchesOf(name: string, { requests }: Trial): Glitch[] {
     if (values.glitch !== undefined) return [parseGlitch(values.glitch)];
     if (values.reads !== undefined)
         return listFailedReads(requests, values.reads === "all" ? Infinity : parseCount(values.reads));
+    // A glitch strikes at a request. A run that reaches no host makes none, and is played only without a glitch.
+    if (requests.length === 0) return [];
     // The stream depends on the name, so that a new row changes no other row's glitches.
     const stream = Buffer.from(name).reduce((hash, byte) => Math.imul(hash, 31) + byte, 0);
     const random = new TrialRandom({ seed: parseCount(values.seed) }, stream);
