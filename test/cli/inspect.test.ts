@@ -80,7 +80,7 @@ describe("pulumi-mke inspect", function () {
         const { code, stdout } = await pulumiMke(["inspect", file]);
         setLabels(labels);
         assert.equal(code, 0);
-        assert.match(stdout.replace(/\s+/g, " "), /a replacement would not get .* `labels: \{ "disk": "ssd" \}`/);
+        assert.match(stdout.replace(/\s+/g, " "), /a replacement would not get .* labels: \{ "disk": "ssd" \}/);
     });
 
     it("lists each local volume's fate, the steps that rules add, and a rule that matches nothing", async () => {

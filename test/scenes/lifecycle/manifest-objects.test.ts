@@ -102,7 +102,7 @@ describeScenes("the objects of manifests", __filename, [
         await scene.up({ plane: { files } });
         deleteRecord(scene);
         await scene.up();
-        assert.match(scene.warnings, /shop.yaml is released.*an earlier release has written it/);
+        assert.match(scene.warnings, /shop.yaml is released.*\s+an earlier release has written it/);
         assert.deepEqual([stacks.pruned, stacks.objectsOf("platform")], [["ConfigMap/settings"], ["Namespace/shop"]]);
     }),
     withStacks(
