@@ -14,7 +14,7 @@ const REGISTRY = 'plugins."io.containerd.cri.v1.images".registry';
 const GOOD = `version = 3\n[${REGISTRY}]\nconfig_path = "/etc/containerd/certs.d"\n`;
 const BAD = `${GOOD}[${REGISTRY}.mirrors."docker.io"]\nendpoint = ["https://mirror.invalid"]\n`;
 const RESTORED =
-    /CRI plugin does not load after the change to \S+registry.toml.*old drop-ins were restored, and containerd works/;
+    /CRI plugin does not load after the change to \S+registry.toml[^]*old drop-ins were restored, and containerd works/;
 
 function withDropIn(content?: string): DesiredNodes {
     const files = content === undefined ? {} : { [`${DIRECTORY}/registry.toml`]: { content } };

@@ -45,7 +45,7 @@ describeOnOwnLab("an API server that starts slowly", { controllers: [c1, c2, c3]
 
     it("rolls back an argument with which the API server keeps exiting", async () => {
         const error = await lab().failingUp(withApiArgs([c1], { "event-ttl": "soon" }));
-        assert.match(error, /kube-apiserver does not stay up.*old settings were restored, and k0s runs with them/);
+        assert.match(error, /kube-apiserver does not stay up[^]*old settings were restored, and k0s runs with them/);
     });
 
     it("applies a harmless edit to three controllers", async () => {

@@ -112,9 +112,8 @@ describeOnOwnLab("a cluster with settings that the program does not declare", { 
     it("warns once in the adoption, and only of the workers", async () => {
         const { status, output } = await up([c1, c2, c3], [w1, w2]);
         assert.equal(status, 0);
-        const warnings = new Set(
-            output.match(/a replacement would not get.*/g)?.map((line) => line.replace(/ \[worker-\d\].*/, "")),
-        );
+        const lists = output.matchAll(/a replacement would not get.*\n((?:(?!.*warning).*\n)*?) *To keep/g);
+        const warnings = new Set([...lists].map(([, list = ""]) => list.trim().replace(/\s*\n\s*/g, ", ")));
         assert.equal(warnings.size, 1);
         assert.match(
             [...warnings].join(),
