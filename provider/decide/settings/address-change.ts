@@ -35,7 +35,7 @@ export function describeWorkersLeftBehind(
     const nodes = nodesThatCount(cluster, "cut-off").filter(({ ready }) => ready);
     const names = unmanagedWorkers({ ...cluster, nodes }).map(({ name }) => name);
     if (names.length === 0) return undefined;
-    return `workers that no stack manages (${shortList(names)}) cannot follow a change of ${EXTERNAL_ADDRESS}, and lose the API once ${formatHostPort(from)} is gone`;
+    return `workers that no stack manages cannot follow a change of ${EXTERNAL_ADDRESS}; ${shortList(names)} will lose the API once ${formatHostPort(from)} is gone`;
 }
 
 /**

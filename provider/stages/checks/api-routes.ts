@@ -51,7 +51,8 @@ export const requireRoute = stage(
             throw new RefusedError({
                 stage: STAGE,
                 host: inputs.host,
-                what: `it stays in the cluster, because ${loss.what}`,
+                what: "it stays in the cluster, because clients would lose their route to the API",
+                output: loss.what,
                 advice: [nothingChangedNote(wasAlreadyChanged), loss.advice, ACCEPT_ADVICE, ...storeAdvice],
                 topic: "stranded-workers",
             });

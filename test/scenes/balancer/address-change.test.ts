@@ -10,7 +10,7 @@ import { isScript } from "../../world/engine/events";
 const start = { cp: "c1", balancer: "spread", token: {} } as const;
 const NEW_BALANCER = withSpec({ api: { externalAddress: SECOND_BALANCER } });
 const BALANCER = { urn: "balancer", custom: true, outputs: { dnsName: BALANCER_ADDRESS } };
-const LEFT_BEHIND = /workers that no stack manages \(i1\) cannot follow/;
+const LEFT_BEHIND = /workers that no stack manages cannot follow .*\s+i1 will lose the API/;
 
 /** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
 async function previewUnknownAddress({ sim, stack }: Scene, edit: object = {}): Promise<string> {

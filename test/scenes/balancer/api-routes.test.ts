@@ -17,7 +17,7 @@ const VIRTUAL_IP = "10.93.0.100";
 const ACCEPTED = { allowStrandedWorkers: true };
 const PINNED = /the address of 10.93.0.11 is the only API endpoint of DaemonSet cilium \(KUBERNETES_SERVICE_HOST\)/;
 const UNCLAIMED =
-    /it stays in the cluster, because it holds .*, and no controller that stays \(.*\) is set up to claim/;
+    /it stays in the cluster, because .*\s+it holds .*, and no controller that stays \(.*\) is set up to claim/;
 
 function everySecond(sim: Simulation, action: () => void): void {
     action();
@@ -237,7 +237,7 @@ const virtualIp: SceneCase[] = [
         async play(scene) {
             runKeepalived(scene, "c1 c2 c3");
             await scene.preview(NEW_HOSTS);
-            assert.match(scene.warnings, /through \/etc\/keepalived\/keepalived.conf, so it leaves only if/);
+            assert.match(scene.warnings, /through \/etc\/keepalived\/keepalived.conf,\s+so it leaves only if/);
             assert.doesNotMatch(await assertKeepsC1(scene, NEW_HOSTS, UNCLAIMED), /hunter2/);
             await assertReplaces(scene, {
                 ...NEW_HOSTS,
