@@ -14,8 +14,8 @@ export const SUMMARY_LIMIT = 160;
 /** A shorter summary would not say what is wrong. */
 const SHORTEST_SUMMARY = 60;
 
-/** Where a summary may end, best first. The rest of the line starts after the match. */
-const BREAKS = [/(?<=\.) (?=[A-Z`])/g, /; /g, / (?=\()/g, /(?<=:) /g, /(?<=,) /g];
+/** Where a summary may end, best first. The rest of the line starts after the match. A parenthesis in mid-clause is no end. */
+const BREAKS = [/(?<=\.) (?=[A-Z`])/g, /; /g, / (?=\()(?!\([^()]*\) \w)/g, /(?<=:) /g, /(?<=,) /g];
 
 /** Text that is printed line by line. Undefined and empty entries are left out. */
 export type Lines = string | undefined | readonly Lines[];

@@ -75,7 +75,10 @@ describeEngine("the limits of a control plane", (start) => {
             outage.up({ controllers, plane: { cluster: { maxControllers: 7 } } }),
             /there would be 8 controllers, more than cluster.maxControllers \(7\)/,
         );
-        assert.match(outage.scene.engine.output.join(""), /warning: .*set `cluster.maxControllers` to 10/);
+        assert.match(
+            outage.scene.engine.output.join(""),
+            /warning: if all new hosts join[^]*set `cluster.maxControllers` to 10/,
+        );
         assert.equal(outage.members().length, 7);
         await outage.reaches({ controllers });
     });

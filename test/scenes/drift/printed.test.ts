@@ -9,7 +9,7 @@ import { addUnmanagedController } from "./manual-edits";
 const START = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const JOB = { previewOnly: true, expectNoChanges: true } as const;
 const LABELLED = { all: { labels: { tier: "a" } } };
-const GHOST = /warning: not repaired by up: etcd member c4 .* tolerates 0 more/;
+const GHOST = /warning: not repaired by up: etcd member c4 .* is dead[^]* tolerates 0 more/;
 const BINARY = /^c2: warning: not repaired by up: the k0s binary \S+ is v1\.36\.4/;
 
 function assertPrintedOnce({ log }: Scene, ...patterns: RegExp[]): void {

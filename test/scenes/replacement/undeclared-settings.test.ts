@@ -150,7 +150,8 @@ function giveUp(scene: Scene, errors: string): SharedInputs {
         editNode(scene, name, ({ metadata }) => Reflect.deleteProperty(metadata.labels ?? {}, key));
     for (const [, path = "", address] of advice.matchAll(/delete (\S+) on ([\d.]+\d)/g))
         scene.sim.hosts.find((host) => host.address === address)?.files.remove(path);
-    return advice.includes("declare `") ? pasted(advice.replace("declare `", "add to the inputs of it `")) : {};
+    const [, inputs] = /declare `(.*?)`/.exec(advice) ?? [];
+    return inputs === undefined ? {} : pasted(`add to the inputs of it:\n ${inputs}`);
 }
 
 const needScenes = NEEDS.flatMap((need, index): SceneCase[] => {

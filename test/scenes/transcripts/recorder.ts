@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as message from "../../../provider/basics/message";
+import { currentTransport } from "../../world/sim/servers/in-memory";
 import type { Engine } from "../../world/support/engine";
 import { replacedModules } from "../../world/support/fast-start/hosted-providers";
 import { root } from "../../world/support/root";
@@ -60,12 +61,18 @@ export class Recorder {
     finish(): void {
         Reflect.deleteProperty(replacedModules, "./message");
         const pathOf = (name: string): string => join(root, TRANSCRIPTS, `${name}.txt`);
-        if (process.env[RECORD_VARIABLE] === "1")
+        // With other files in the same run, the provider may have a process of its own, which hides `fitSummary`.
+        const seesBreaks = currentTransport() === "memory";
+        if (process.env[RECORD_VARIABLE] === "1") {
+            assert.ok(seesBreaks, "to record, run only transcripts.e2e.test.js");
             for (const [name, text] of this.transcripts) writeFileSync(pathOf(name), text);
+        }
+        const read = (path: string): string =>
+            readFileSync(path, "utf8").replaceAll(BROKEN_LINE, seesBreaks ? BROKEN_LINE : "");
         const recorded = [...this.transcripts.keys()].map(pathOf).filter(existsSync);
         assert.equal(
             [...this.transcripts.values()].join("\n"),
-            recorded.map((path) => readFileSync(path, "utf8")).join("\n"),
+            recorded.map(read).join("\n"),
             `the output differs from ${TRANSCRIPTS}. If that is intended, run this test with ${RECORD_VARIABLE}=1`,
         );
     }
