@@ -30,7 +30,7 @@ export class Recorder {
     private readonly brokenLines = new Set<string>();
 
     constructor(private readonly engine: Engine) {
-        const fitSummary: typeof message.fitSummary = (text, suffix = "") => {
+        const fitSummary: typeof message.fitSummary = (text, suffix) => {
             const fitted = message.fitSummary(text, suffix);
             if (fitted.split("\n").length > text.split("\n").length) this.brokenLines.add(fitted.split("\n")[0] ?? "");
             return fitted;
