@@ -42,7 +42,9 @@ describeScenes("the drift that a command prints", __filename, [
             await scene.wait(400);
             assert.match(await scene.refresh({ ...JOB, env: { PULUMI_MKE_LOG: "quiet" } }), /no changes were expected/);
             assertPrintedOnce(scene, GHOST, /pulumi up --refresh`/, /^w1: drift: k0sworker is not enabled/);
-            await scene.up({}, { ...advisedOverride(scene.warnings), refresh: true });
+            // The warning repeats the drift's sentence, which quotes the command.
+            const command = scene.warnings.replace(/run `(PULUMI_.*)`/, "run:\n    $1");
+            await scene.up({}, { ...advisedOverride(command), refresh: true });
             assert.deepEqual([await scene.refresh(JOB), scene.sim.members().length], ["", 3]);
         },
     },
