@@ -1,6 +1,6 @@
 /**
  * Error classes. The summary of a message (message.ts) is `<stage> on <host>: <what failed> (exit N)`, and its evidence
- * is the last lines of output. The error itself, not the code that catches it, determines whether a retry can help.
+ * is the abridged output. The error itself, not the code that catches it, determines whether a retry can help.
  */
 
 import type { Topic } from "./topics";
@@ -10,6 +10,8 @@ import { firstLine, printable } from "./text";
 
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
 const OUTPUT_LINES = 12;
+/** The evidence may start with a quoted cause, or with the first of several findings. */
+const LEADING_LINES = 2;
 
 /**
  * A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the
@@ -292,16 +294,18 @@ function formatErrorMessage(details: ErrorDetails): string {
     const { output = "", advice, topic } = details;
     const message = formatMessage({
         what: summaryOf(details),
-        evidence: lastLines(output, OUTPUT_LINES),
+        evidence: abridge(output),
         advice: [adviceText(advice), topic && `Runbook: ${documentPath("runbook.md")}#${topic}`],
     });
     return fitSummary(printable(message));
 }
 
-function lastLines(text: string, count: number): string[] {
-    return text
+function abridge(text: string): string[] {
+    const lines = text
         .split("\n")
         .map((line) => line.trimEnd())
-        .filter((line) => line !== "")
-        .slice(-count);
+        .filter((line) => line !== "");
+    const omittedCount = lines.length - LEADING_LINES - OUTPUT_LINES;
+    if (omittedCount <= 1) return lines;
+    return [...lines.slice(0, LEADING_LINES), `… ${omittedCount} more lines`, ...lines.slice(-OUTPUT_LINES)];
 }

@@ -26,11 +26,11 @@ describe("an error's message", () => {
         assert.equal(new InputError({ stage: "checking", what: "no host" }).message, "checking: no host");
     });
 
-    it("keeps the last twelve non-empty lines of output", () => {
+    it("keeps the first two and the last twelve non-empty lines of output, and counts the others", () => {
         const output = [...Array(20).keys()].map((number) => `line ${number}  \n\n`).join("");
         const lines = new CommandError({ ...details, output }).message.split("\n").slice(1);
-        assert.equal(lines.length, 12);
-        assert.deepEqual([lines[0], lines.at(-1)], ["  line 8", "  line 19"]);
+        assert.deepEqual(lines.slice(0, 4), ["  line 0", "  line 1", "  … 6 more lines", "  line 8"]);
+        assert.deepEqual([lines.length, lines.at(-1)], [15, "  line 19"]);
     });
 
     it("shows the exit code 0 as well", () => {
