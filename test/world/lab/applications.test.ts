@@ -133,6 +133,6 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
         // PULUMI_MKE_ACCEPT_DEGRADED turns the failed checks of the listed nodes into warnings.
         process.env[ACCEPT_DEGRADED_ENV] = "w3";
         await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED_ENV));
-        assert.match(lab().engine.output.join("\n"), /warning: .*StatefulSet default\/db has 0 of 1 Ready pods/);
+        assert.match(lab().engine.output.join("\n"), /warning: .*\s+StatefulSet default\/db has 0 of 1 Ready pods/);
     });
 });

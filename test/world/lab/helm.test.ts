@@ -74,7 +74,7 @@ else
         it("keeps the release when a wrong chart path is rolled back", async () => {
             await assert.rejects(
                 timedUp(lab(), "the wrong path", await cluster("/opt/missing", { timeouts: { ready: 120 } })),
-                /path not found[^]*the cluster works again.*default\/db stays installed/,
+                /path not found[^]*the cluster works again.*\n.*default\/db stays installed/,
             );
             assert.deepEqual(
                 [await chartFields("status.releaseName"), await chartFields("metadata.finalizers")],

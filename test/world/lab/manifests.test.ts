@@ -105,7 +105,10 @@ describeOnOwnLab("manifests on a real cluster", { controllers: [c1, c2] }, (lab)
     it("refuses a joiner whose manifest would prune, counting only what k0s prunes", async () => {
         await create("orphans", "old");
         await create("orphans", "old-endpoints", "Endpoints");
-        assert.match(await lab().failingUp(declaring("new")), /k0s would delete ConfigMap default\/old, which/);
+        assert.match(
+            await lab().failingUp(declaring("new")),
+            /k0s would delete 1 object, which .* ConfigMap default\/old Add /,
+        );
     });
 
     it("copies the administrator's stacks to a joiner, and applies only the leader's", async () => {

@@ -112,7 +112,7 @@ function declareTests(lab: () => Lab): void {
         await addWorkers(w7);
         const refusal = await engine.preview(program([w6, w7], RECREATE_POSTGRES)).then(() => "", String);
         assert.match(refusal, /error: [^]*claim default\/data-redis-\d.* exists only on Node w5/);
-        const printed = parse(/put `(\{.*?\})`/.exec(refusal)?.[1] ?? "") as DrainRule;
+        const printed = parse(/To copy the data.*:\n +(\{.*\})/.exec(refusal)?.[1] ?? "") as DrainRule;
         assert.deepEqual(printed, { namespace: "default", selector: "app=redis", volumes: "move" });
         const since = Date.now();
         await timed("the replacement with both rules", () => engine.up(program([w6, w7], printed, RECREATE_POSTGRES)));

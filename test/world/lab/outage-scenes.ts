@@ -131,7 +131,7 @@ export const OUTAGE_SCENES: readonly OutageScene[] = [
             const output = await withoutRestart(lab, () => up(lab, ""));
             await runOn(c1, `grep -q 'event-ttl: 2h' ${K0S_YAML}`);
             await editByHand(c1, { [EVENT_TTL]: "1h" });
-            assert.match(output, /warning: .*event-ttl/);
+            assert.match(output, /warning: .*(\n.*)?event-ttl/);
             assert.equal(await jsonPath(c1, "node c1", "{.metadata.labels.team}"), "a");
         },
     },

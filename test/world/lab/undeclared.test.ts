@@ -128,8 +128,7 @@ describeOnOwnLab("a cluster with settings that the program does not declare", { 
         const { status, output } = await up([c4, c5, c6], [w3, w4]);
         assert.notEqual(status, 0);
         assert.match(output, /DaemonSet default\/ingress selects it, and fits no Node that stays/);
-        printedInputs =
-            /add to the inputs of each new node[^`]*`([^`]+)`/.exec(output)?.[1] ?? assert.fail("no inputs");
+        printedInputs = /add to the inputs of each new node.*:\n +(.+)/.exec(output)?.[1] ?? assert.fail("no inputs");
         await waitForIngress(c4, "w1 w2");
     });
 

@@ -77,7 +77,7 @@ describeOnOwnLab("a worker with a late CNI, an operator and a finalizer", OPTION
         const refusal = await lab().failingUp({ ...NODES, workers: [] });
         assert.match(lab().output, /1 pod evicted; recreated on the cordoned node.*default\/operator-/);
         assert.match(refusal, /held by finalizers: example\.com\/hold/);
-        const [command] = /kubectl patch node .+/.exec(refusal) ?? [];
+        const [command] = /kubectl patch node .+? -p '[^']+'/.exec(refusal) ?? [];
         assert.ok(command, refusal);
         await runOn(c1, `k0s ${command}`);
         await lab().up({ ...NODES, workers: [] });

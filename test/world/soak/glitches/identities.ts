@@ -119,7 +119,7 @@ export const IDENTITY_SITUATIONS: Readonly<Record<string, Situation>> = {
         },
         startsBroken: true,
         edit: DROP_W1,
-        refusal: /part of another cluster\): cannot remove the node/,
+        refusal: /cannot remove the node: the host .* another cluster/,
     },
     "last-controller-other-machine": {
         start: LAST_CONTROLLER,

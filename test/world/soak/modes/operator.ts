@@ -258,7 +258,7 @@ class SimulatedUser {
         if (reaction === "revert" && intent.program !== previousProgram) await this.revert();
         if (reaction === "advice") await this.refreshIfAdvised();
         // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
-        const skipsEdit = this.errors.includes("delete it from the program; then run");
+        const skipsEdit = this.errors.includes("delete it from the program. After that, run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
         const hasSucceeded = await this.up({ isInterrupted: random.chance(0.15) && !this.isOneRun });
         if (advice === undefined || skipsEdit) return hasSucceeded;
