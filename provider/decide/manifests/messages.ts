@@ -3,7 +3,7 @@ import { adviceToPaste, formatMessage } from "../../basics/message";
 import { documentPath } from "../../basics/docs-path";
 import type { ErrorDetails } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { shortLines, shortList } from "../../basics/text";
+import { formatCount, shortLines, shortList } from "../../basics/text";
 import { formatObject, holdsData, type ObjectId } from "../../model/machine/manifest-files";
 import { type Fate, objectsOfManifest } from "./entries";
 import { findLostInElection, type PlannedStack } from "./plan-handover";
@@ -22,7 +22,7 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     const moved = stacks.flatMap(({ plan }) => plan.moved);
     if (moved.length > 0)
         return {
-            what: "k0s would delete objects in a move to another stack",
+            what: `k0s would delete ${formatCount(moved.length, "object")} in a move to another stack`,
             output: describeObjects(moved),
             advice: describeSafeMove(moved),
             topic,
@@ -31,7 +31,7 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     if (refused === undefined) return undefined;
     const { facts, plan } = refused;
     return {
-        what: `k0s would delete objects that this controller's manifests in the stack ${facts.name} would lack`,
+        what: `k0s would delete ${formatCount(plan.lacking.length, "object")}, which this controller's manifests in the stack ${facts.name} would lack`,
         output: describeObjects(plan.lacking),
         advice: [
             "Add those objects to a manifest of that stack in `files`.",

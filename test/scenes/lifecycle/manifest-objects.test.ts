@@ -123,7 +123,7 @@ describeScenes("the objects of manifests", __filename, [
             await breakShop(scene);
             assert.match(
                 await scene.tryUp({ plane: declaring("apps/shop") }),
-                /k0s would delete objects in a move.*\s+Namespace shop$/m,
+                /k0s would delete \d objects? in a move.*\s+Namespace shop$/m,
             );
             assert.deepEqual(stacks.pruned, []);
             await scene.up();
@@ -193,7 +193,7 @@ describeScenes("the objects of manifests", __filename, [
             const errors = await scene.tryUp(moved);
             assert.match(
                 errors,
-                /k0s would delete objects in a move.*\s+Namespace shop, ConfigMap default\/settings$/m,
+                /k0s would delete \d objects? in a move.*\s+Namespace shop, ConfigMap default\/settings$/m,
             );
             assert.deepEqual(
                 ALL.split(" ").flatMap((host) => filesOn(scene, host, "apps")),
@@ -221,7 +221,7 @@ describeScenes("the objects of manifests", __filename, [
         await scene.up({ plane: withFile("platform/shop", namespaces("shop", "tools")) });
         await scene.wait(5);
         const errors = await scene.tryUp({ plane: declaring("platform/shop", "apps/tools") });
-        assert.match(errors, /k0s would delete objects in a move.*\s+Namespace tools$/m);
+        assert.match(errors, /k0s would delete \d objects? in a move.*\s+Namespace tools$/m);
         assert.deepEqual(stacks.pruned, []);
     }),
     withStacks(

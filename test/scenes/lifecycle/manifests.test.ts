@@ -125,10 +125,10 @@ describeScenes("manifests", __filename, [
             const cp = "c1 c2 c3=c4";
             const refused = { cp, per: { c4: declaring("platform/tools") } };
             await scene.preview(refused);
-            assert.match(scene.warnings, /k0s would delete objects .*\s+Namespace shop/);
+            assert.match(scene.warnings, /k0s would delete 1 object, which .*\s+Namespace shop/);
             assert.match(
                 await scene.tryUp(refused),
-                /k0s would delete objects .*\s+Namespace shop[^]*Add those objects[^]*#configuration-files/,
+                /k0s would delete 1 object, which .*\s+Namespace shop[^]*Add those objects[^]*#configuration-files/,
             );
             assert.deepEqual([filesOn(scene, "c4"), scene.erased], [[], []]);
             await scene.up({ cp, per: { c4: declaring("platform/tools", "platform/shop") } });
@@ -143,7 +143,10 @@ describeScenes("manifests", __filename, [
             const metadata = { name: "owned", labels: { [STACK_LABEL]: "platform" }, ownerReferences: [{ name: "x" }] };
             store.create(RESOURCES.namespaces, { metadata });
             const program = { plane: declaring("platform/tools") };
-            assert.match(await scene.tryUp(program), /would delete objects .*\s+Namespace shop\n[^]*kubectl label/);
+            assert.match(
+                await scene.tryUp(program),
+                /would delete 1 object, which .*\s+Namespace shop\n[^]*kubectl label/,
+            );
             store.update(RESOURCES.namespaces, "shop", (object) => (object.metadata.labels = {}));
             await scene.up(program);
             assert.deepEqual([stacks.objectsOf("platform"), stacks.pruned], [["Namespace/tools"], []]);
