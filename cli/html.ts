@@ -86,7 +86,7 @@ function renderPlan(operation: string, plan: DryRunResult): Markup {
     if ("refused" in plan) {
         const { refused, evidence, advice = "", topic } = plan;
         const runbookHint = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;
-        return markup`<section><h4>${operation}: refused</h4><p>${renderInlineCode(refused)}</p>${renderList("", evidence)}<p>${renderInlineCode(`${advice} ${runbookHint}`)}</p></section>`;
+        return markup`<section><h4>${operation}: refused</h4><p>${renderInlineCode(refused)}</p>${renderList("", evidence)}<p>${renderInlineCode(`${advice}\n${runbookHint}`.trim())}</p></section>`;
     }
     const { does, steps, notes } = plan;
     const stepItems = steps.map((step) => markup`<li>${step}</li>`);
@@ -109,7 +109,7 @@ h1, h3, h4, ul, ol, p { margin: .4rem 0; }
 nav a { display: inline-block; margin: .2rem 1rem .2rem 0; color: inherit; text-decoration: none; }
 ul, ol { padding-left: 1.4rem; }
 .title { font-weight: 600; }
-pre { white-space: pre-wrap; }
+pre, li, .plans p { white-space: pre-wrap; }
 .wrong { color: var(--wrong); }
 article { border: 1px solid var(--line); border-radius: .5rem; padding: .6rem 1rem; margin: 1rem 0; }
 .cluster, .plans { display: grid; gap: 1rem; grid-template-columns: repeat(auto-fit, minmax(min(100%, 16rem), 1fr)); }

@@ -32,6 +32,13 @@ describe("the page of an inspection", () => {
         assert.match(page, /@media print/);
     });
 
+    it("keeps the lines of a warning and of advice apart", () => {
+        const update = { refused: "no", evidence: [], advice: "Run:\n    this" };
+        const lines = inspectionAsHtml({ hosts: [{ ...HOST, warnings: ["what\n  why"], update }], clusters: [] });
+        assert.match(lines, /<li>what\n {2}why<\/li>[^]*<p>Run:\n {4}this<\/p>/);
+        assert.match(lines, /li, \.plans p \{ white-space: pre-wrap/);
+    });
+
     it("has a picture of the members that says who votes and who is a ghost", () => {
         const picture = /<svg.*<\/svg>/s.exec(page)?.[0] ?? "";
         assert.match(picture, /aria-label="1 of 3 voting members are healthy; quorum is 2"/);
@@ -73,7 +80,7 @@ describe("the page of an inspection", () => {
         const advised = inspectionAsHtml({ hosts: [{ ...HOST, update: refused }], clusters: [] });
         assert.match(
             advised,
-            /run <code>a &#38; b<\/code>.*<p>Now\. See <code>npx --no-install pulumi-mke explain quorum<\/code>\.<\/p>/,
+            /run <code>a &#38; b<\/code>.*<p>Now\.\nSee <code>npx --no-install pulumi-mke explain quorum<\/code>\.<\/p>/,
         );
     });
 
