@@ -24,7 +24,8 @@ export const RAISE_QUOTA_ADVICE = adviceText([
 
 /** Matches errors of both etcd and the API server, which passes etcd's message on. */
 export function isOutOfSpace(errorMessage: string): boolean {
-    return errorMessage.includes("database space exceeded");
+    // A long summary continues on the next line (message.ts).
+    return /database\s+space\s+exceeded/.test(errorMessage);
 }
 
 /**

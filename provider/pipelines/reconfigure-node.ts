@@ -14,6 +14,7 @@
  */
 import { CommandError, ConnectionError, type MkeError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
+import { formatMessage } from "../basics/message";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { adviseOnChanges } from "../decide/settings/write-outage";
@@ -206,11 +207,10 @@ async function rollBack(
         const outcome = await restoreSettings(operation, plan, phase);
         return explain(cause.withAddedAdvice(outcome + (await adviseOnNewKeys(operation, watch?.point.keyChange))));
     } catch (error) {
-        const reason = messageOf(error);
-        operation.log.warn(`the old settings could not be restored: ${reason}`);
-        return explain(
-            cause.withAddedAdvice(`Its old settings could not be restored: ${reason.split("\n", 1).join()}.`),
+        operation.log.warn(
+            formatMessage({ what: "the old settings could not be restored", evidence: messageOf(error) }),
         );
+        return explain(cause.withAddedAdvice(`Its old settings could not be restored: ${reasonOf(error)}.`));
     }
 }
 

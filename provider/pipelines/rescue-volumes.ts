@@ -36,7 +36,7 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
             operation.log.warn(
                 formatMessage({
                     what: "the removal strands the volumes that have not moved",
-                    evidence: reasonOf(error),
+                    evidence: [reasonOf(error), error.diagnosis.evidence],
                 }),
             );
             return;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
 import { reasonOf, RefusedError } from "../../provider/basics/errors";
+import { isOutOfSpace } from "../../provider/basics/etcd-space";
 import { prefixedLog } from "../../provider/basics/log";
 import { adviceToPaste, fitSummary, formatMessage, formatProblems } from "../../provider/basics/message";
 
@@ -47,6 +48,14 @@ describe("the shape of a message", () => {
         const path = `/${"a".repeat(200)}`;
         assert.equal(fitSummary(`cannot read ${path}`), `cannot read\n  ${path}`);
         assert.equal(fitSummary(path), path);
+    });
+
+    it("lets etcd's lack of space be recognised wherever the summary ends", () => {
+        for (let length = 90; length < 150; length += 1) {
+            const what = `failed (${"x".repeat(length)}: mvcc: database space exceeded)`;
+            const { message } = new RefusedError({ stage: "writing", what });
+            assert.ok(isOutOfSpace(message), message);
+        }
     });
 
     it("applies the limit to errors and warnings, but quotes an error's whole summary as a reason", () => {

@@ -9,7 +9,14 @@ import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "ssh2";
 import { type Deadline, timerDelay } from "../../basics/deadline";
-import { ConnectionError, HostKeyError, messageOf, MkeError, type OtherMachineError } from "../../basics/errors";
+import {
+    ConnectionError,
+    HostKeyError,
+    messageOf,
+    MkeError,
+    type OtherMachineError,
+    reasonOf,
+} from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
 import { SSH_KEEPALIVE } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
@@ -94,7 +101,7 @@ export async function dial(
                 const input = limitReached ? "connection.dialErrorLimit" : deadline.input;
                 throw rejection ?? retriesExhaustedError(error, failures, { port: sshSettings.port, input });
             }
-            deadline.reportStatus(error.message);
+            deadline.reportStatus(reasonOf(error));
         }
         await sleep(pause);
         pause = Math.min(pause * PAUSE_FACTOR, LONGEST_PAUSE);

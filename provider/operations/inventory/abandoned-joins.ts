@@ -117,7 +117,10 @@ function removeAll(
                     await removeAbandonedJoin(run, joins, join, via);
                     joins.forget(join);
                 } catch (error) {
-                    logOf(via).line(`${join.nodeName} stays for now: ${reasonOf(error)}`);
+                    const evidence = error instanceof RefusedError ? error.diagnosis.evidence : undefined;
+                    logOf(via).line(
+                        formatMessage({ what: `${join.nodeName} stays for now: ${reasonOf(error)}`, evidence }),
+                    );
                     joins.failure ??= { error, via };
                     if (!(error instanceof RefusedError)) return joins.failure;
                 }

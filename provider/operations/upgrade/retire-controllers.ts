@@ -65,7 +65,7 @@ async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[
             log.warn(
                 formatMessage({
                     what: `${old.host} cannot be removed before the workers`,
-                    evidence: error.details.what,
+                    evidence: [error.details.what, error.diagnosis.evidence],
                 }),
             );
             return;

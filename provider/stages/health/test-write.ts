@@ -31,7 +31,7 @@ const NEVER = { content: "", revision: "1" };
 const LOG_LINES = 200;
 
 /** etcd also has transient errors whose codes look permanent, such as "raft proposal dropped". */
-const ETCD_REJECTION = /space exceeded|too large|too many operations/;
+const ETCD_REJECTION = /space\s+exceeded|too\s+large|too\s+many\s+operations/;
 const ETCD_DELAY = /etcdserver:|context (deadline exceeded|canceled)/;
 const BUSY_STATUSES = [429, 503];
 /** An API server also responds with these until it has loaded its roles and admission plugins. */

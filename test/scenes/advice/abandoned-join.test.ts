@@ -24,6 +24,7 @@ describeScenes("the advice beside an abandoned join", __filename, [
             assert.match(await scene.preview(), advice);
             const errors = await scene.tryUp();
             assert.doesNotMatch(errors, /revert the change/);
+            assert.match(scene.log.join("\n"), /stays for now: .*\n.* exists only on Node/);
             const [, rule = ""] = advice.exec(errors) ?? assert.fail(errors);
             const rules = [JSON.parse(rule.replace(/(\w+): /g, '"$1": ')) as object];
             await scene.up({ ...WITH_W2, per: { w2: { drain: { rules } } } });
