@@ -56,13 +56,15 @@ export function fitSummary(text: string, suffix = ""): string {
 
 function breakLine(line: string, limit: number): [string, ...string[]] {
     if (line.length <= limit) return [line];
-    for (const pattern of BREAKS) {
-        const match = [...line.matchAll(pattern)].findLast(
-            ({ index }) => index >= SHORTEST_SUMMARY && index <= limit && !isInParentheses(line, index),
+    const findBreaks = (pattern: RegExp): RegExpExecArray[] =>
+        [...line.matchAll(pattern)].filter(
+            ({ index }) => index >= SHORTEST_SUMMARY && index <= limit && !isInCode(line, index),
         );
+    for (const pattern of BREAKS) {
+        const match = findBreaks(pattern).findLast(({ index }) => !isInParentheses(line, index));
         if (match !== undefined) return [line.slice(0, match.index), line.slice(match.index + match[0].length)];
     }
-    const space = line.lastIndexOf(" ", limit);
+    const space = findBreaks(/ /g).at(-1)?.index ?? line.lastIndexOf(" ", limit);
     return space > 0 ? [line.slice(0, space), line.slice(space + 1)] : [line];
 }
 
@@ -70,6 +72,11 @@ function breakLine(line: string, limit: number): [string, ...string[]] {
 function isInParentheses(line: string, index: number): boolean {
     const before = line.slice(0, index);
     return before.split("(").length > before.split(")").length;
+}
+
+/** A command in backticks stays on one line, so that it can be pasted. */
+function isInCode(line: string, index: number): boolean {
+    return line.slice(0, index).split("`").length % 2 === 0;
 }
 
 function splitLines(lines: Lines): string[] {
