@@ -291,7 +291,8 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 }
 
 function formatErrorMessage(details: ErrorDetails): string {
-    const { output = "", advice, topic } = details;
+    const { output = "", advice, followsFailure = false } = details;
+    const topic = followsFailure ? undefined : details.topic;
     const message = formatMessage({
         what: summaryOf(details),
         evidence: abridge(output),

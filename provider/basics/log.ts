@@ -32,11 +32,12 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = currentLevel(prefix, write),
 ): Log {
+    const warnings = textLog((text) => write(fitSummary(printable(`${prefix}: ${text}`))));
     return {
         line(text, minLevel = "normal") {
             if (LEVELS.indexOf(minLevel) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
         },
-        warn: textLog((text) => write(fitSummary(printable(`${prefix}: ${text}`)))).warn,
+        warn: (text, stage) => warnings.warn(text, stage),
     };
 }
 

@@ -189,6 +189,7 @@ function rolloutStoppedError({ host }: ReplacedResource, reason: string): Refuse
         stage: "planning the replacement",
         host,
         what: `the rollout has stopped, because ${reason}; this node was not changed`,
+        topic: "replacement-refused",
         followsFailure: true,
     });
 }

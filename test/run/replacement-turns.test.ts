@@ -39,7 +39,10 @@ describe("the turns of delete-first replacements", () => {
     it("stop a pool after a failed join, but not another pool", async () => {
         const { turns, events, replace } = rollout();
         await assert.rejects(replace(turnOf("a", 1), failure), /no space left/);
-        await assert.rejects(replace(turnOf("b", 1)), /the rollout has stopped, because a has not joined/);
+        await assert.rejects(replace(turnOf("b", 1)), {
+            topic: "replacement-refused",
+            message: /^.*the rollout has stopped, because a has not joined.*$/,
+        });
         await assert.rejects(turns.waitForAdmission(turnOf("c", 1)), /a has not joined/);
         await replace(turnOf("x", 1, "other"));
         assert.deepEqual(events, ["-a", "-x", "+x"]);

@@ -37,9 +37,8 @@ export function changedHostError(
     return new OtherMachineError({
         stage: "connecting",
         host,
-        what:
-            `a different machine responded${address === host ? "" : ` at ${address}`}: when this operation began, the host key was ` +
-            `${hostKey.type} ${hostKey.fingerprint}, and now it is ${presentedKeys}`,
+        what: `a different machine responded${address === host ? "" : ` at ${address}`}`,
+        output: `when this operation began, the host key was ${hostKey.type} ${hostKey.fingerprint}\nnow it is ${presentedKeys}`,
         advice: adviceText([
             "Nothing was changed on that machine.",
             "During the operation, the address was reassigned or the machine got a new host key.",

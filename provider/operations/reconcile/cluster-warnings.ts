@@ -64,7 +64,7 @@ async function checkVersions({ run, cluster: { kube } }: Session, { cluster, inp
     const isAffected = inputs.role !== "worker" && controllerVersions(cluster).length > 1;
     if (!isFirstInRun(run, cluster.helperController.clusterId, "plans") && !isAffected) return [];
     const warnings = upgradeWarnings(cluster, (await bestEffort(kube.mke.plans())) ?? []);
-    return warnings.map((warning) => `${warning}; see ${documentPath("runbook.md")}#version-mismatch`);
+    return warnings.map((warning) => `${warning}\nRunbook: ${documentPath("runbook.md")}#version-mismatch`);
 }
 
 /**
