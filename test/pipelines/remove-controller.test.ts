@@ -278,7 +278,7 @@ describe("removing a controller", () => {
         const first = leaving({ cluster: cluster({ nodes }) });
         await assert.rejects(
             removeC3(first),
-            /Node w9 is NotReady\nNothing was changed on this node\. Repair this first/,
+            /Node w9 is NotReady\nNothing was changed on this node\.\nRepair this first/,
         );
     });
 

@@ -133,7 +133,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
             closeAll();
             await assert.rejects(
                 asked(),
-                /authentication failed for user \S+ .*; the server also prompted "[^"]+", which cannot be answered automatically/,
+                /authentication failed for user \S+ .*\n {2}the server also prompted "[^"]+", which cannot be answered automatically/,
             );
         } finally {
             asking.stop();

@@ -167,7 +167,7 @@ describe("a corrupted artifact", () => {
         const good = artifact({ content: tarball({ k0s: PROGRAM }), mediaType: TAR });
         const swapped = { ...good, blobs: good.blobs.map((one) => ({ ...one, content: tarball({ k0s: OTHER }) })) };
         await server.push("swapped", swapped);
-        await assert.rejects(fetch("swapped"), /should be sha256:[0-9a-f]{64}, but sha256:[0-9a-f]{64} arrived/);
+        await assert.rejects(fetch("swapped"), /should be sha256:[0-9a-f]{64},\s+but sha256:[0-9a-f]{64} arrived/);
     });
 
     it("is refused if a manifest does not match its digest", async () => {

@@ -88,7 +88,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             const endpoint = pool.endpoint(HOST, sshd.connection(), other.hostKeyFingerprint("ed25519"));
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
                 assert.ok(error instanceof HostKeyError);
-                assert.match(error.message, /the pinned key is .*SHA256:\S+, the host presented ssh-ed25519 SHA256:/);
+                assert.match(error.message, /the pinned key is .*SHA256:\S+,\s+the host presented ssh-ed25519 SHA256:/);
                 return true;
             });
             endpoint.clearPinnedFingerprint();
@@ -293,7 +293,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
                 assert.ok(error instanceof OtherMachineError && !error.retryable);
                 assert.match(
                     error.message,
-                    /a different machine responded: when this operation began, the host key was ssh-ed25519/,
+                    /a different machine responded\n {2}when this operation began, the host key was ssh-ed25519 \S+\n {2}now it is ssh-/,
                 );
                 assert.match(error.message, new RegExp(escaped(sshd.hostKeyFingerprint("ed25519"))));
                 return true;

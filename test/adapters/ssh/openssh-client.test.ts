@@ -196,7 +196,7 @@ describe("connection.openSsh.client with a real sshd", () => {
 
         it("does not override the pin, which is checked for each key type before any login", async () => {
             const { logins } = sshd;
-            const message = /the pinned key is SHA256:A+, the host presented ecdsa\S+ \S+, ssh-ed25519 \S+, ssh-rsa /;
+            const message = /the pinned key is SHA256:A+,\s+the host presented ecdsa\S+ \S+, ssh-ed25519 \S+, ssh-rsa /;
             await assert.rejects(logIn(STRICT, {}, OTHER_FINGERPRINT), { name: "HostKeyError", message });
             assert.equal(sshd.logins, logins);
         });
@@ -307,7 +307,7 @@ describe("connection.openSsh.client with a real sshd", () => {
         cleanups.push(() => jump.stop());
         await assert.rejects(logIn(["StrictHostKeyChecking no", "Host node", `ProxyJump jump:${jump.port}`]), {
             ...RESPONSE,
-            message: /ProxyJump.*Too many authentication failures/,
+            message: /ProxyJump.*\s+.*Too many authentication failures/,
         });
     });
 

@@ -260,7 +260,7 @@ describe("repair", () => {
                 );
                 assert.match(
                     advice ?? "",
-                    /`hostnamectl set-hostname w1`, then `systemctl restart k0sworker`.*`triggers`/,
+                    /`hostnamectl set-hostname w1`, then `systemctl restart k0sworker`.*\nOr change `triggers`/,
                 );
             }
             assert.equal(renamed(w1, { nodes: others }).topic, "renamed-machine");

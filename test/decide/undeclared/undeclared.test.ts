@@ -176,7 +176,7 @@ describe("the undeclared settings of a node", () => {
     it("are printed without the credentials in a flag", () => {
         const setup = setupOf(["--kubelet-extra-args=--manifest-url=https://me:hunter2@example.com/pods --api-token"]);
         const advice = keepAdvice(findUndeclared(setup, inputsOf({})), "w1");
-        assert.match(advice, /fill in each ….*--manifest-url=https:\/\/…@example.com\/pods --api-token=…/);
+        assert.match(advice, /fill in each ….*\n.*--manifest-url=https:\/\/…@example.com\/pods --api-token=…/);
     });
 
     it("are none for a host that k0sctl has installed from a file that the program has converted", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
-import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { advisedOverride, describeScenes, overrideInDrift } from "../../world/engine/describe-scenes";
 import { addUnmanagedController } from "./manual-edits";
 
 const THREE = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { defaults: "v1" } } as const;
@@ -20,8 +20,8 @@ async function assertRemovedOnRequest(scene: Scene, message: RegExp): Promise<vo
     await scene.up({ all: { onUnreachable: "remove-from-cluster" } });
     await scene.up({ all: { labels: { tier: "a" } } });
     assert.deepEqual([scene.sim.members().length, storedDrift(scene).join("\n")], [4, drift]);
-    assert.equal(await scene.preview({ all: { labels: { tier: "a" } } }, advisedOverride(drift)), "");
-    await scene.up({ all: { labels: { tier: "a" } } }, advisedOverride(drift));
+    assert.equal(await scene.preview({ all: { labels: { tier: "a" } } }, overrideInDrift(drift)), "");
+    await scene.up({ all: { labels: { tier: "a" } } }, overrideInDrift(drift));
     assert.deepEqual([scene.sim.memberNames().sort(), storedDrift(scene), scene.erased], [MEMBERS, [], []]);
     assert.deepEqual([await refreshedDrift(scene), scene.node("c4")], ["", undefined]);
 }
@@ -59,7 +59,7 @@ describeScenes("drift of the control plane", __filename, [
         async play(scene) {
             (await addUnmanagedController(scene)).powerOff();
             await scene.wait(400);
-            const permission = advisedOverride(await refreshedDrift(scene));
+            const permission = overrideInDrift(await refreshedDrift(scene));
             scene.once(() => scene.sim.members().length === 3, scene.kill);
             await scene.tryUp({}, permission);
             assert.notEqual(scene.node("c4"), undefined);
@@ -76,7 +76,7 @@ describeScenes("drift of the control plane", __filename, [
             assert.equal(await refreshedDrift(scene), "c4: the host does not answer by SSH");
             for (const [name, { outs }] of scene.stack.state)
                 if (outs["nodeName"] === "c4") scene.stack.state.delete(name);
-            await scene.up({ cp: "c1 c2 c3" }, advisedOverride(await refreshedDrift(scene)));
+            await scene.up({ cp: "c1 c2 c3" }, overrideInDrift(await refreshedDrift(scene)));
             assert.deepEqual([scene.sim.memberNames().sort(), storedDrift(scene)], [MEMBERS, []]);
         },
     },
@@ -87,7 +87,7 @@ describeScenes("drift of the control plane", __filename, [
             const c4 = await addUnmanagedController(scene);
             c4.stopService();
             await scene.wait(400);
-            await scene.up({}, advisedOverride(await refreshedDrift(scene)));
+            await scene.up({}, overrideInDrift(await refreshedDrift(scene)));
             assert.equal(scene.sim.members().length, 4);
             assert.match(scene.log.join("\n"), /responds to SSH/);
             c4.powerOff();
@@ -107,7 +107,7 @@ describeScenes("drift of the control plane", __filename, [
             assert.equal(await refreshedDrift(scene), "");
             assert.match(
                 scene.warnings,
-                /run k0s \S+ and v1\.36\.4\S+, although no upgrade.*set `k0s.version` to v1\.36\.4/,
+                /run k0s \S+ and v1\.36\.4\S+, although no upgrade.*\n.*set `k0s.version` to v1\.36\.4.*\nRunbook: \S+#version-mismatch/,
             );
         },
     },

@@ -14,7 +14,7 @@ import { editUnit } from "./manual-edits";
 const START = { cp: "c1 c2 c3", pools: { pool: "w1" } };
 const WITHOUT_C3 = { ...START, cp: "c1 c2" };
 const OTHER_VERSION =
-    /k0s would not come back as it was: the k0s binary \S+ is v1\.36\.4\S+, but the node's version is v1\.36\.3/;
+    /k0s would not come back as it was:\s+the k0s binary \S+ is v1\.36\.4\S+, but the node's version is v1\.36\.3/;
 
 function stageNewer(scene: Scene, name: string): () => void {
     return replaceFile(scene.sim.getHost(name), K0S_PATH, fakeK0sBinary(NEWER));
@@ -187,7 +187,7 @@ describeScenes("a node that would not come back from a reboot", __filename, [
             for (const content of [undefined, "spec: ["]) {
                 replaceFile(c1, CONFIG_PATH, content);
                 const errors = await scene.tryUp({ plane: { restartTriggers: ["1"] } });
-                assert.match(errors, /would not come back as it was: the configuration/);
+                assert.match(errors, /would not come back as it was:\s+the configuration/);
                 assert.ok(c1.units.daemon === daemon);
             }
         },

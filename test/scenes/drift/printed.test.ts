@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { describeScenes, overrideInDrift } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
@@ -42,9 +42,7 @@ describeScenes("the drift that a command prints", __filename, [
             await scene.wait(400);
             assert.match(await scene.refresh({ ...JOB, env: { PULUMI_MKE_LOG: "quiet" } }), /no changes were expected/);
             assertPrintedOnce(scene, GHOST, /pulumi up --refresh`/, /^w1: drift: k0sworker is not enabled/);
-            // The warning repeats the drift's sentence, which quotes the command.
-            const command = scene.warnings.replace(/run `(PULUMI_.*)`/, "run:\n    $1");
-            await scene.up({}, { ...advisedOverride(command), refresh: true });
+            await scene.up({}, { ...overrideInDrift(scene.warnings), refresh: true });
             assert.deepEqual([await scene.refresh(JOB), scene.sim.members().length], ["", 3]);
         },
     },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { WORDINGS } from "../../../provider/model/drift-sentences";
 import { LOCAL_BALANCER_ENABLED } from "../../../provider/model/settings/table";
-import { advisedOverride, describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import { describeScenes, overrideInDrift, type SceneCase } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift, withSpec } from "../../world/engine/settings";
 import { replaceFile } from "./boot-rows";
@@ -45,7 +45,7 @@ const SCENES: SceneCase[] = [
             await scene.wait(400);
             await scene.refresh();
             assert.equal(countPrinted(scene, "«c4»"), 1);
-            await scene.up({}, advisedOverride(scene.warnings));
+            await scene.up({}, overrideInDrift(scene.warnings));
             assert.deepEqual([scene.sim.members().length, storedDrift(scene)], [3, []]);
         },
     },

@@ -28,12 +28,12 @@ describe("an address that leads to another machine while an operation runs", fun
         {
             whose: "another stack's worker of the same cluster",
             make: ({ name }) => world.sim.addJoinedNode(name, "worker"),
-            error: /a different machine responded: when this operation began, the host key was /,
+            error: /a different machine responded\n {2}when this operation began, the host key was /,
         },
         {
             whose: "a worker of another cluster",
             make: makeForeignWorker,
-            error: /a different machine responded: when this operation began, the host key was /,
+            error: /a different machine responded\n {2}when this operation began, the host key was /,
         },
         {
             whose: "a worker made from the same image, with its host key",

@@ -236,7 +236,7 @@ describeScenes("a change of the encryption keys", __filename, [
                 await encryptWith(scene, [KMS]);
                 const since = scene.sim.now;
                 const errors = await scene.tryUp(withKeys([OTHER_KMS], { path }));
-                assert.match(errors, /no longer reads Secrets: .*failed to decrypt DEK[^]*k0s runs with them/);
+                assert.match(errors, /no longer reads Secrets: .*\s+failed to decrypt DEK[^]*k0s runs with them/);
                 assert.ok(scene.sim.now - since < 120, `${scene.sim.now - since} s`);
                 assert.deepEqual(
                     [new Set(filesOf(scene)), holdersOf(scene, "other")],
@@ -314,7 +314,7 @@ describeScenes("a change of the encryption keys", __filename, [
             const errors = await scene.tryUp(withKeys([OTHER_KMS]));
             assert.match(
                 errors,
-                /no longer reads Secrets[^]*k0s runs with them. The program changed \S+encryption.yaml/,
+                /no longer reads Secrets[^]*k0s runs with them\.\nThe program changed \S+encryption.yaml/,
             );
             assertReadable(scene);
             await scene.up(withKeys([KMS], { trigger: "again" }));

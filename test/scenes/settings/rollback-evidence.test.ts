@@ -95,7 +95,7 @@ describeScenes("the evidence for a rollback", __filename, [
                     });
             });
             const error = await scene.tryUp(HARMLESS);
-            assert.match(error, /kube-apiserver does not stay up[^]*k0s runs with them. The program changed/);
+            assert.match(error, /kube-apiserver does not stay up[^]*k0s runs with them\.\nThe program changed/);
             assert.ok(secondsUntilRollback(scene) < 20);
         },
     },

@@ -197,7 +197,7 @@ describeScenes("a change after which a controller rejects writes", __filename, [
                     throw new StatusError(401, "Unauthorized", "Unauthorized");
             };
             const error = await scene.tryUp({ plane: { installFlags: ["--debug"], environment: { KEY: "a-secret" } } });
-            assert.match(error, /401[^]*k0s runs with them. The program changed --debug, environment: correct/);
+            assert.match(error, /401[^]*k0s runs with them\.\nThe program changed --debug, environment: correct/);
             assert.ok(scene.sim.hosts.every(({ files }) => !files.exists("/etc/pulumi-mke/k0s.env")));
             await assertSettlesWithoutRestart(scene);
         },

@@ -40,3 +40,8 @@ export function advisedOverride(error: string): { readonly env: Record<string, s
         /^ +(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up(?: --refresh)?$/m.exec(error) ?? assert.fail(error);
     return { env: { [name]: value } };
 }
+
+/** The same for a sentence of drift, which has one line and quotes its command. */
+export function overrideInDrift(drift: string): ReturnType<typeof advisedOverride> {
+    return advisedOverride(drift.replace(/`(PULUMI_[^`]*)`/, "\n    $1\n"));
+}

@@ -283,7 +283,7 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
             await scene.tryUp({ pools: { pool: "w3" } });
         },
         edit: { pools: { pool: "w3" } },
-        refusal: /app has 1 of 2 .*anti-affinity/,
+        refusal: /app has 1 of 2 .*\s+.*anti-affinity/,
     },
     "daemon-set": {
         loss: "daemon-set",
