@@ -111,7 +111,7 @@ describeScenes("the search of `diff` for open effects", __filename, [
             scene.sim.getHost("w2").powerOff();
             assert.deepEqual(await plannedSteps(scene), []);
             await scene.up();
-            assert.match(scene.warnings, /its host is unreachable; Node w2 is still cordoned/);
+            assert.match(scene.warnings, /its host is unreachable\n {2}Node w2 is still cordoned/);
             assert.match(await scene.tryUp({ per: { w2: { restartTriggers: [1] } } }), /Run again once SSH works/);
             scene.sim.getHost("w2").powerOn();
             await scene.wait();
