@@ -106,6 +106,9 @@ export interface BinaryTarget extends RegistryContext, Pick<HostContext, "target
 }
 
 function upload({ target, uploads }: BinaryTarget, ...args: Parameters<Host["putExecutable"]>): Promise<void> {
+    const [, content] = args;
+    // A download may fail while the upload waits for its turn. Reading the stream then reports the error.
+    content.on("error", () => undefined);
     const put = (): Promise<void> => target.putExecutable(...args);
     return uploads?.run(put) ?? put();
 }

@@ -3,9 +3,11 @@ import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { ApiError, RefusedError } from "../../../provider/basics/errors";
+import { Deadline } from "../../../provider/basics/deadline";
+import { HeadStart } from "../../../provider/basics/head-start";
 import type { HostFacts } from "../../../provider/model/host";
 import type { RegistryInputs } from "../../../provider/model/inputs";
-import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
+import { installJoinBinary, transferBinary } from "../../../provider/stages/files/stage-binary";
 import { verifySource } from "../../../provider/stages/checks/verify-source";
 import { BINARY, blankHost, cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
@@ -21,6 +23,7 @@ import { artifact, imageIndex, tarball } from "../../world/support/registry-cont
 import { fakeRegistry, CREDENTIALS, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
 
 const PATH = BINARY.path;
+const TAR_GZIP = "application/vnd.oci.image.layer.v1.tar+gzip";
 const PROGRAM = Buffer.from("the k0s program");
 
 describe("k0s from a registry", () => {
@@ -30,7 +33,7 @@ describe("k0s from a registry", () => {
         await server.push("v1", imageIndex({ amd64: artifact({ content: PROGRAM, title: "k0s" }) }));
         const archive = {
             content: tarball({ k0s: PROGRAM }),
-            mediaType: "application/vnd.oci.image.layer.v1.tar+gzip",
+            mediaType: TAR_GZIP,
         };
         await server.push("archive", artifact(archive));
     });
@@ -78,6 +81,15 @@ describe("k0s from a registry", () => {
         },
     });
     const onMke: OperationFixtureOptions = { cluster: cluster({ mke: true }) };
+
+    it("reports a download that fails while the upload waits for another controller's", async () => {
+        await server.push("empty", artifact({ content: tarball({ other: PROGRAM }), mediaType: TAR_GZIP }));
+        const uploads = new HeadStart(200);
+        void uploads.run(() => new Promise(() => undefined));
+        const { operation } = world(given(), "empty");
+        const transfer = transferBinary({ ...operation, uploads }, PATH, Deadline.after(10_000), () => assert.fail());
+        await assert.rejects(transfer, /its layer contains no file named k0s/);
+    });
 
     it("is streamed through this process, as a file with its size and checksum", async () => {
         const made = world(given());
