@@ -15,7 +15,13 @@ export const SUMMARY_LIMIT = 160;
 const SHORTEST_SUMMARY = 60;
 
 /** Where a summary may end, best first. The rest of the line starts after the match. A parenthesis in mid-clause is no end. */
-const BREAKS = [/(?<=\.) (?=[A-Z`])/g, /; /g, / (?=\()(?!\([^()]*\) \w)/g, /(?<=:) /g, /(?<=,) /g];
+const BREAKS = [
+    /(?<=\.) (?=[A-Z`])/g,
+    /; /g,
+    / (?=\()(?!\((?:[^()]|\([^()]*\))*\)(?:[:,]| [^(]))/g,
+    /(?<=:) /g,
+    /(?<=,) /g,
+];
 
 /** Text that is printed line by line. Undefined and empty entries are left out. */
 export type Lines = string | undefined | readonly Lines[];

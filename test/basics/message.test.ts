@@ -44,6 +44,13 @@ describe("the shape of a message", () => {
         );
     });
 
+    it("does not end a summary before a parenthesis after which the sentence continues", () => {
+        for (const rest of ["(timeouts.connect): no response", "(c2 (a learner)) is down", "(c2) `k0s` is down"]) {
+            const [summary] = fitSummary(`${CLAUSE} ${rest}, ${CLAUSE}`).split("\n");
+            assert.ok(summary?.startsWith(`${CLAUSE} (`), summary);
+        }
+    });
+
     it("does not cut a word that exceeds the limit", () => {
         const path = `/${"a".repeat(200)}`;
         assert.equal(fitSummary(`cannot read ${path}`), `cannot read\n  ${path}`);
