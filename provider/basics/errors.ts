@@ -71,6 +71,8 @@ export interface ErrorDetails {
     readonly isTransient?: boolean;
     /** The host is hardened, and the advice names the settings that it needs. Other hosts probably need them too. */
     readonly isHardened?: true;
+    /** The SSH server has rejected every credential. */
+    readonly isLoginRejected?: true;
     /** The operation only stopped because another one failed. It reports that in one line, so that the failure stands out. */
     readonly followsFailure?: boolean | undefined;
     /** The cell of docs/node-matrix.md that refuses the operation. It is not printed. */

@@ -95,6 +95,8 @@ export interface SkippedCandidate extends ControllerState {
     readonly neverJoined?: boolean;
     /** SSH is unreachable. */
     readonly isUnreachable?: boolean;
+    /** Its SSH server has rejected every credential. */
+    readonly isLoginRejected?: boolean;
     /** SSH works and the host has cluster data, but k0s does not respond or runs no etcd. */
     readonly isK0sUnresponsive?: boolean;
     /** The SSH login succeeded, but the inspection timed out. */
@@ -129,6 +131,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
         isUnreachable: error instanceof AwayError,
+        isLoginRejected: error instanceof MkeError && error.details.isLoginRejected === true,
         isK0sUnresponsive,
         hasTimedOut: error instanceof TimeoutError,
         hasServerError: error instanceof NoLeader || isServerError(error),
@@ -224,7 +227,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     const details = {
         stage: FIND_HELPER_STAGE,
         host: isNewCluster ? target : undefined,
-        what: describeFailure(reportedCandidates.length, isNewCluster),
+        what: describeFailure(reportedCandidates, isNewCluster),
         output,
         advice,
         cause: reportedCandidates.find(({ hardenedHostError }) => hardenedHostError)?.hardenedHostError,
@@ -249,8 +252,14 @@ function candidatesToReport(
     return hasOtherControllers || targetState.condition === "lost" ? [targetState, ...otherCandidates] : candidates;
 }
 
-function describeFailure(listedCount: number, isNewCluster: boolean): string {
-    if (listedCount === 0) return "no controller is listed";
+function rejectAllLogins(candidates: readonly SkippedCandidate[]): boolean {
+    const members = candidates.filter(({ hasNoCluster }) => !hasNoCluster);
+    return members.length > 0 && members.every(({ isLoginRejected }) => isLoginRejected === true);
+}
+
+function describeFailure(candidates: readonly SkippedCandidate[], isNewCluster: boolean): string {
+    if (candidates.length === 0) return "no controller is listed";
+    if (rejectAllLogins(candidates)) return `SSH authentication failed; ${NONE_USABLE}`;
     return isNewCluster ? `${NONE_USABLE}: there is no cluster behind cluster.controllers` : NONE_USABLE;
 }
 
@@ -287,6 +296,9 @@ function missingClusterAdvice({ stack = "new" }: SearchContext): string {
     ]);
 }
 
+const CREDENTIALS_ADVICE =
+    "Check the user and the credentials for the controllers. They come from this node's `connection`, unless you set `cluster.connection`.";
+
 function otherControllerAdvice(
     { target, mayBeLastController, isClusterKnown }: SearchContext,
     candidates: readonly SkippedCandidate[],
@@ -294,13 +306,16 @@ function otherControllerAdvice(
     // One usable controller is enough.
     const repairable = candidates.find(({ repairAdvice }) => repairAdvice !== undefined);
     if (repairable?.repairAdvice !== undefined) return `For ${repairable.host}: ${repairable.repairAdvice}`;
+    const rotationAdvice = `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`;
+    const isAboutCredentials = rejectAllLogins(candidates);
     const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
     return adviceText([
+        isAboutCredentials ? [CREDENTIALS_ADVICE, rotationAdvice] : undefined,
         "Name a running controller of this cluster in " +
             `\`cluster.controllers\`${target === undefined ? "" : `, other than ${target}`}, and check its ` +
             "address and credentials.",
         mayListLostHosts ? "Remove permanently lost controllers from the list." : undefined,
-        `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`,
+        isAboutCredentials ? undefined : rotationAdvice,
         isClusterKnown ? RESTORE_ADVICE : undefined,
     ]);
 }

@@ -3,6 +3,7 @@
  * host. Throughout, `old` is the node's stored state, and `news` holds its new inputs. They are an untyped object
  * (`RawObject`), because a preview may pass Pulumi's placeholder for an unknown value in any field.
  */
+import { documentPath } from "../basics/docs-path";
 import { formatMessage } from "../basics/message";
 import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
@@ -233,7 +234,9 @@ export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: Re
             mayBeDead
                 ? `${old.host} was unreachable when last checked. If it still is, it can only be removed from the cluster, without a reset.`
                 : undefined,
-            mayBeMoved ? "A new address of the same machine would not replace it." : undefined,
+            mayBeMoved
+                ? `If the new host turns out to be the same machine, the node can stay instead: ${documentPath("guides/changing-machines.md")}#a-new-address`
+                : undefined,
         ],
     });
 }

@@ -88,7 +88,7 @@ export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInput
         const cluster = clusterBeforeJoin(check, await withWipedNodes({ run, inputs }, current), inputs);
         const node = { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] };
         announceMkeRestart(check, node);
-        return checkJoinObstacles(check, node, kube);
+        await checkJoinObstacles(check, node, kube);
     });
 }
 
@@ -155,8 +155,11 @@ async function reportCreate(
         isClusterAssumed,
     };
     if (isRefusal(create)) {
-        report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
-        if (!isClusterAssumed && isAboutOtherNodes(create)) await checkJoinObstacles(check, facts, kube);
+        const hasObstacle =
+            !isClusterAssumed && isAboutOtherNodes(create) && (await checkJoinObstacles(check, facts, kube));
+        // Either the run lifts an obstacle, or the obstacle fails the preview with advice of its own.
+        const omitsAdvice = hasObstacle && create.failsWithoutWaiting !== true;
+        report.addRefusal(JOIN_SUBJECT, inputs.host, omitsAdvice ? { ...create, advice: "" } : create, forecastContext);
         return false;
     }
     const findings = await runChecks(create, unknownInputs);

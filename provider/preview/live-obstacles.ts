@@ -70,10 +70,13 @@ export function isAboutOtherNodes({ topic }: Refusal): boolean {
     return topic === "quorum" || topic === "unhealthy-bystander";
 }
 
-/** Call for a join that `isAboutOtherNodes`, or that cannot be checked because its machine does not exist yet. */
-export async function checkJoinObstacles(context: LivePreviewContext, node: BlockedNode, kube: Kube): Promise<void> {
+/**
+ * Call for a join that `isAboutOtherNodes`, or that cannot be checked because its machine does not exist yet. Returns
+ * whether it has an obstacle.
+ */
+export async function checkJoinObstacles(context: LivePreviewContext, node: BlockedNode, kube: Kube): Promise<boolean> {
     const followsDeadNode = await replacesRemovedDeadNode(replacementContextOf(context.run, node), node.cluster, kube);
-    reportJoinObstacles(context, node, "join", followsDeadNode);
+    return reportJoinObstacles(context, node, "join", followsDeadNode);
 }
 
 /** `followsDeadNode`: the node replaces a dead one that has left the cluster already. */
@@ -82,7 +85,7 @@ export function reportJoinObstacles(
     blockedNode: BlockedNode,
     step: "join" | "replacement",
     followsDeadNode = false,
-): void {
+): boolean {
     const node = { ...blockedNode, cluster: assumeErasedMembers(blockedNode.cluster) };
     const replacement = replacementContextOf(context.run, node);
     const problems = findLastingProblems(context, node, replacement, { nodeNames: [node.nodeName], memberIds: [] });
@@ -91,7 +94,7 @@ export function reportJoinObstacles(
         followsDeadNode || findDownPredecessors(replacement, node.cluster).some((each) => each.mayRemoveUnreachable);
     const blocksRepair = ({ isNodeProblem }: Problem): boolean => node.inputs.role !== "worker" && !isNodeProblem;
     if (problems.some(({ isWiped }) => isWiped)) failOnLateRebuild(context, node, step);
-    reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
+    return reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
 }
 
 /** Call for an update that other nodes block. Returns the wiped controller whose rebuild would unblock it. */
@@ -164,15 +167,18 @@ function findLastingProblems(
     return findPersistentProblems({ cluster: withoutNodes(cluster, removed), inputs, departures }, exemptions);
 }
 
+/** Returns whether any problem is an obstacle. */
 function reportProblems(
     context: LivePreviewContext,
     node: BlockedNode,
     step: string,
     problems: readonly Problem[],
-): void {
+): boolean {
     const facts = withDepartures(context, node);
     const lateNodes = step === "removal" ? [] : listLateDepartures(facts);
-    reportObstacles(context, node, findObstacles(facts, `the ${step} of ${node.nodeName}`, problems, lateNodes));
+    const obstacles = findObstacles(facts, `the ${step} of ${node.nodeName}`, problems, lateNodes);
+    reportObstacles(context, node, obstacles);
+    return obstacles.length > 0;
 }
 
 function withDepartures({ run }: LivePreviewContext, node: BlockedNode): ObstacleFacts {

@@ -174,8 +174,9 @@ export function checkRemoval(
             if (isOnlyController && hostsJoiningFirst.length > 0)
                 report.logNotChecked(subject, `it depends on the join of ${shortList(hostsJoiningFirst)}`);
             else if (isRefusal(plan)) {
-                if (!isBelowMinimum || plan.topic !== "quorum")
-                    report.addRefusal(subject, inputs.host, plan, planContext);
+                const isReported =
+                    (isBelowMinimum && plan.topic === "quorum") || (blocker && blocker.what === plan.what);
+                if (!isReported) report.addRefusal(subject, inputs.host, plan, planContext);
             } else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {

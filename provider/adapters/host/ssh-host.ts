@@ -45,6 +45,16 @@ import {
     resetScriptVariables,
 } from "./script-variables";
 
+const SERVICE_STAGES: Readonly<Record<ServiceAction, string>> = {
+    start: "starting",
+    stop: "stopping",
+    end: "stopping",
+    restart: "restarting",
+    enable: "enabling",
+    disable: "disabling",
+    reread: "reloading the definition of",
+};
+
 /** Milliseconds within which a `k0s install` that has lost its connection normally ends. */
 const INSTALL_MS = 2000;
 
@@ -249,7 +259,7 @@ class SshHost extends UnboundSshHost implements Host {
 
     async service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void> {
         const values = { ACTION: action, SERVICE: serviceName(role) };
-        await this.runScript("service", values, `${serviceName(role)}: ${action}`, deadline);
+        await this.runScript("service", values, `${SERVICE_STAGES[action]} ${serviceName(role)}`, deadline);
     }
 
     async stopPods(

@@ -141,7 +141,7 @@ export class DialFailureDiagnoser {
                 : `; the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
         const error = this.connectionError(
             `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})${promptNote}`,
-            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), retryable: false },
+            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), retryable: false, isLoginRejected: true },
         );
         return this.mayKeyBePending ? new LateKeyError(error.details) : error;
     }

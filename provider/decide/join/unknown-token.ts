@@ -28,7 +28,7 @@ export function unknownTokenWarning(
     return formatMessage({
         what: "taking over a node that is marked with this resource's name, but is not recorded in this stack's state",
         evidence: [
-            "This is expected after an interrupted `pulumi up` or lost state.",
+            "This is expected after an interrupted `pulumi up`, a reverted replacement or lost state.",
             "Otherwise a stack of the same name on another backend manages this node too.",
         ],
         advice:

@@ -36,9 +36,18 @@ export interface Refusal extends Diagnosis, Pick<ErrorDetails, "matrixCell"> {
     readonly followsFailure?: true;
 }
 
+/** The stage of an operation that is stopped before it has started. */
+export const WAITING_STAGE = "waiting for its turn";
+
 /** The refusal of an operation that only waited for one that has failed. `what` names that operation. */
 export function refuseAfterOtherFailure(what: string): Refusal {
-    return { ...refuse(what, []), failsWithoutWaiting: true, adviceStatesEffect: true, followsFailure: true };
+    return {
+        ...refuse(what, []),
+        stage: WAITING_STAGE,
+        failsWithoutWaiting: true,
+        adviceStatesEffect: true,
+        followsFailure: true,
+    };
 }
 
 /** `what` states the problem, `evidence` lists supporting details, and `topic` names a section of the runbook. */

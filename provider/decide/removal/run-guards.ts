@@ -34,7 +34,7 @@ import { isOtherMachine } from "../identity/identity";
 import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../join/joined-nodes";
 import { recordedControllers, recordedWorkers } from "../identity/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
-import { type Refusal, refuse, refuseAfterOtherFailure } from "../plans/refusal";
+import { type Refusal, refuse, refuseAfterOtherFailure, WAITING_STAGE } from "../plans/refusal";
 import { allowForTerminations } from "./remaining-nodes";
 import { nodesThatCount } from "../health/other-nodes";
 import { permitsDestroy } from "./partial-destroy";
@@ -185,7 +185,7 @@ function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext
  * adds w2 and w3, Pulumi does not reveal which of them replaces w1. So both must have joined.
  */
 function refuseWithoutSuccessor(
-    { node, successor }: NodeDeleteContext,
+    { node, successor, failures }: NodeDeleteContext,
     clusterContext: ClusterContext,
 ): Refusal | undefined {
     const pendingSuccessor = successor?.progress === "pending" ? [successor] : [];
@@ -198,12 +198,16 @@ function refuseWithoutSuccessor(
     const unjoinedNodes = [...new Set([...pendingSuccessor, ...otherPendingNodes])];
     if (unjoinedNodes.length === 0) return undefined;
     const names = shortList(unjoinedNodes.map(quoteResourceName));
+    const what = `it stays in the cluster, because ${names} did not join`;
+    // Their own errors state the cause and the ways on.
+    if (unjoinedNodes.every(({ owner }) => failures.some((failure) => failure.owner === owner)))
+        return refuseAfterOtherFailure(what);
     const isUnchecked = unjoinedNodes.some(({ progress }) => progress === "declared");
     const fixAdvice = isUnchecked
         ? "Fix any failure above, and run `pulumi up` without `--target` or `--exclude`."
         : "Fix that failure and run `pulumi up` again.";
     return refuseDelete(
-        `it stays in the cluster, because ${names} did not join`,
+        what,
         adviceText([fixAdvice, `To remove this node without a successor, delete ${names} from the program.`]),
     );
 }
@@ -312,7 +316,7 @@ export function refuseAfterCancel(isCancelled: boolean): Refusal | undefined {
     const advice = "Run the command again to continue, or revert the program.";
     return {
         ...refuse("the run was cancelled before it reached this node", []),
-        stage: "waiting for its turn",
+        stage: WAITING_STAGE,
         advice,
     };
 }

@@ -97,13 +97,14 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     // plan, and may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
     const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !(error instanceof RefusedError));
     const advice: string[] = [];
-    if (hasChanged && progress.isBackInService !== true)
-        advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
+    // These qualify the error's own advice, so they follow it directly.
     const advisesLongerTimeout = error.details.timeoutsToRaise?.some((input) => input.startsWith("timeouts.")) === true;
     if (advisesLongerTimeout && run.program.resourceOf(state) === undefined)
         advice.push(run.program.checkedInputs().length > 0 ? DROPPED_TIMEOUT_ADVICE : STORED_TIMEOUT_ADVICE);
     if (findHardenedHostError(error) !== undefined && run.program.checkedInputs().length === 0)
         advice.push(STORED_CONNECTION_ADVICE);
+    if (hasChanged && progress.isBackInService !== true)
+        advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
     return advice.length === 0 ? error : withNextStep(error).withAddedAdvice(adviceText(advice));
 }

@@ -12,6 +12,7 @@ import { drainForHandover } from "../../decide/removal/inherited-moves";
 import type { KnownNode } from "../../model/outputs";
 import { type ControllerRemoval, removeController } from "../../pipelines/remove-controller";
 import { removeWorker } from "../../pipelines/remove-worker";
+import { isFirstInRun } from "../../run/once";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Operation } from "../../stages/operation";
 import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
@@ -60,8 +61,10 @@ export function buildRemovalArgs(
 /** Runs the removal pipeline: for a delete, for a dead node, or before a broken node is joined again (a rebuild). */
 export async function removeNode(round: ReconcileRound<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
-    // Show the notes even at the log level "quiet".
-    plan.notes.forEach((note) => session.log.line(note, "quiet"));
+    // Show the notes even at the log level "quiet". A dead node is removed before its successor joins, and again by
+    // Pulumi's delete, with the same notes.
+    for (const note of plan.notes)
+        if (isFirstInRun(session.run, "removal-note", session.inputs.host, note)) session.log.line(note, "quiet");
     const [operation, removal] = buildRemovalArgs(round, options);
     // A removal's checks run in four phases: "host", "cluster", "drain" and "erase". The pipelines below run the last
     // three. The "host" phase runs here, while the removal can still be planned again if the host has become

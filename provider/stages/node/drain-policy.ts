@@ -52,10 +52,10 @@ export async function withDrainPolicy(
     }
 }
 
-/** A drain's status lists each kind of blocker after a semicolon. An error gives each a line. */
+/** A drain's status lists the pods, and each kind of blocker after a semicolon. An error gives each list a line. */
 function withBlockersAsEvidence(error: TimeoutError): TimeoutError {
-    const [timeout, status, ...blockers] = error.details.what.split("; ");
-    return blockers.length === 0
-        ? error
-        : error.withDetails({ what: [timeout, status].join("; "), output: blockers.join("\n") });
+    const [timeout, status = "", ...blockers] = error.details.what.split("; ");
+    const podCount = /\d+ pods? left/.exec(status)?.[0];
+    if (podCount === undefined) return error;
+    return error.withDetails({ what: `${timeout}: ${podCount}`, output: [status, ...blockers].join("\n") });
 }

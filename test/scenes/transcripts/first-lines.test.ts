@@ -23,9 +23,9 @@ describe("the transcripts", () => {
         assert.deepEqual(tooLong, []);
     });
 
-    it("have no first line that fits only because it was broken, except for a list of pods", () => {
+    it("have no first line that fits only because it was broken", () => {
         assert.deepEqual(
-            lines.filter((line) => line.endsWith(BROKEN_LINE) && !/ pods? left: /.test(line)),
+            lines.filter((line) => line.endsWith(BROKEN_LINE)),
             [],
         );
     });

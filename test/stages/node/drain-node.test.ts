@@ -309,6 +309,11 @@ describe("draining a node", () => {
         assert.deepEqual(callsStartingWith(calls, "kube evict"), []);
     });
 
+    it("counts the pods in the summary of a timeout, and lists them below it", async () => {
+        const message = /^draining on \S+: gave up waiting: 1 pod left\n {2}last seen: 1 pod left: shop\/slow\n/;
+        await assert.rejects(drain(draining([pod("slow", { deleting: true })]), 0), { message });
+    });
+
     it("names five pods and counts the others", async () => {
         const pods = [...Array(7).keys()].map((number) => pod(`p${number}`, { deleting: true }));
         await assert.rejects(drain(draining(pods), 0), /7 pods left: shop\/p0, shop\/p1, .*shop\/p4, 2 more/);
