@@ -39,7 +39,7 @@ describe("an address that leads to another machine while an operation runs", fun
             whose: "a worker made from the same image, with its host key",
             make: makeForeignWorker,
             like: (other, node) => (other.hostKey = node.hostKey),
-            error: /a different machine is at this address: machine \w+; this operation was planned for machine \w+/,
+            error: /a different machine is at this address: machine \w+\n {2}this operation was planned for machine \w+/,
         },
         {
             whose: "a copy that has host key and machine id",

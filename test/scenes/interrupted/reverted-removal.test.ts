@@ -57,9 +57,9 @@ describeScenes("the revert of a removal that was killed after its drain", __file
                 scene.apps.add({ name: "db", kind: "StatefulSet", volume: "topolvm", on: ["c2"] }),
             );
             await killAt(scene, isService("end"), { cp: "c1 c3" });
-            assert.match(await scene.preview(), /it cannot join again.*data-db-0/);
+            assert.match(await scene.preview(), /it cannot join again.*\n.*data-db-0/);
             const error = await scene.tryUp();
-            assert.match(error, /it cannot join again.*data-db-0[^]*Back the data up/);
+            assert.match(error, /it cannot join again.*\n.*data-db-0[^]*Back the data up/);
             assert.deepEqual(scene.erased, []);
             assert.equal(await scene.preview({}, advisedOverride(error)), "");
             assert.match(scene.warnings, /loses data.*\s+.*data-db-0/);
