@@ -98,7 +98,7 @@ describe("a node that lives and cannot be asked", function () {
             assert.ok(error instanceof RefusedError);
             assert.match(
                 error.message,
-                /the host is unreachable, and onUnreachable is "fail"\n.*set `onUnreachable: "remove-from-cluster"`/,
+                /the host is unreachable, and onUnreachable is "fail"\n[^]*set `onUnreachable: "remove-from-cluster"`/,
             );
             assert.doesNotMatch(error.message, /host key/);
             return true;
