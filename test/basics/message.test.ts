@@ -51,6 +51,11 @@ describe("the shape of a message", () => {
         }
     });
 
+    it("does not end a summary inside a command", () => {
+        const command = `\`NAMES=${"a".repeat(50)} pulumi up --refresh\``;
+        assert.equal(fitSummary(`${CLAUSE} unless ${command}`), `${CLAUSE} unless\n  ${command}`);
+    });
+
     it("does not cut a word that exceeds the limit", () => {
         const path = `/${"a".repeat(200)}`;
         assert.equal(fitSummary(`cannot read ${path}`), `cannot read\n  ${path}`);

@@ -62,7 +62,7 @@ describe("a node that joins at the target version", function () {
         const sim = await startOld();
         sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
         const target = upgradeTo(sim, K0S_VERSION);
-        await assert.rejects(world.create("c2", target), /would copy a drop-in.*containerd 1 format/);
+        await assert.rejects(world.create("c2", target), /would copy a drop-in.*\s+.*containerd 1 format/);
         assert.deepEqual([sim.memberNames(), upgradeLeftovers(sim)], [["c1"], []]);
         await world.create("c2", { ...target, files: { [DROP_IN]: { content: "version = 3\n" } } });
         assert.equal(runningVersion(sim.getHost("c2")), K0S_VERSION);

@@ -55,10 +55,13 @@ describeEngine("the simulated engine's preview", (start) => {
         assert.deepEqual(linesIn(output), linesIn(engine.output.slice(since)));
 
         addDatabase(sim, "w2", 0);
-        const [refusal = ""] = (await stack.preview(program, options)).flatMap(
+        const [summary = "", evidence = ""] = (await stack.preview(program, options)).flatMap(
             ({ error }) => error?.message.split("\n") ?? [],
         );
-        assert.match(refusal, /exists only on Node w2/);
-        await assert.rejects(previewWithCli(), ({ message }: Error) => message.includes(refusal));
+        assert.match(summary, /would be refused/);
+        assert.match(evidence, /exists only on Node w2/);
+        await assert.rejects(previewWithCli(), ({ message }: Error) =>
+            [summary, evidence].every((line) => message.includes(line)),
+        );
     });
 });

@@ -136,7 +136,7 @@ describeScenes("a containerd drop-in", __filename, [
         start: { cp: "c1" },
         async play(scene) {
             scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
-            assert.match(await scene.tryUp({ cp: "c1 c2" }), /would copy a drop-in.*containerd 1 format/);
+            assert.match(await scene.tryUp({ cp: "c1 c2" }), /would copy a drop-in.*\s+.*containerd 1 format/);
             assert.deepEqual(scene.sim.memberNames(), ["c1"]);
             await scene.up({ cp: "c1 c2", per: { c2: withDropIn("version = 3\n") } });
         },
