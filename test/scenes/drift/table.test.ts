@@ -6,6 +6,7 @@ import { reportedSentence } from "../../../provider/model/drift-sentences";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { root } from "../../world/support/root";
+import { wordsOf } from "../../world/engine/audit";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import type { DriftRow, Origin, Role } from "./row";
 import { DRIFT_TABLE } from "./table";
@@ -29,7 +30,11 @@ async function refreshedDrift(scene: Scene): Promise<string[]> {
 
 function assertPrintedOnce({ log }: Scene, entry: string): void {
     const label = entry.startsWith(reportedSentence("")) ? ": warning: " : ": drift: ";
-    assert.equal(log.filter((line) => line.includes(label) && line.includes(entry)).length, 1, log.join("\n"));
+    assert.equal(
+        log.filter((line) => line.includes(label) && wordsOf(line).includes(wordsOf(entry))).length,
+        1,
+        log.join("\n"),
+    );
 }
 
 function patternOf(message: string): RegExp {

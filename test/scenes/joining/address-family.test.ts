@@ -22,7 +22,7 @@ function assertUsesIpv4({ sim }: Scene): void {
 const REFUSALS: Readonly<Record<string, readonly [addresses: string[], inputs: object, error: RegExp]>> = {
     "has no IPv4 address": [[], {}, /2001:db8::99.*10\.96\.0\.0\/12[^]*`privateAddress`/],
     "has an IPv6 `privateAddress`": [[IPV4], { privateAddress: IPV6 }, /2001:db8::99.*10\.96\.0\.0\/12/],
-    "has several IPv4 addresses": [[IPV4, "10.94.0.99"], {}, /address family\s.*10\.94\.0\.99.*set privateAddress/],
+    "has several IPv4 addresses": [[IPV4, "10.94.0.99"], {}, /address family.*10\.94\.0\.99.*\s+set privateAddress/],
 };
 
 describeScenes("a controller with an IPv6 host in an IPv4 cluster", __filename, [

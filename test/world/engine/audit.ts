@@ -68,7 +68,7 @@ function failedRefreshes({ failures }: Command): string[] {
 }
 
 /** A long first line is broken at a space or a semicolon. */
-function wordsOf(text: string): string {
+export function wordsOf(text: string): string {
     return text.replace(/[;\s]+/g, " ");
 }
 
