@@ -9,7 +9,7 @@ const VALIDITY_ERROR = /certificate (?:is not yet valid|has expired)/;
  */
 export const RENEW_CERTIFICATES_ADVICE = adviceText([
     "To renew them, set or change `restartTriggers` on the controllers and run `pulumi up`.",
-    "Once they have expired, restart k0s on one controller at a time instead (`systemctl restart " + "k0scontroller`).",
+    "Once they have expired, restart k0s on one controller at a time instead (`systemctl restart k0scontroller`).",
 ]);
 
 /** Advice for a certificate that TLS rejected for its validity period, which is checked against the local clock. */

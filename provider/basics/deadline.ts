@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
-import { type Advice, LockError, messageOf, MkeError, reasonOf, TimeoutError } from "./errors";
+import { type Advice, LockError, MkeError, quoteOf, reasonOf, TimeoutError } from "./errors";
 import { withoutWaiting } from "./retry-scope";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
@@ -166,7 +166,7 @@ interface LastSeen {
 
 function describeLastSeen({ status, failure }: LastSeen): string {
     if (failure === undefined) return status ?? "";
-    return status === undefined ? messageOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
+    return status === undefined ? quoteOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
 }
 
 async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: unknown }> {

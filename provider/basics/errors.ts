@@ -271,6 +271,11 @@ export function messageOf(error: unknown): string {
     return printable(error instanceof Error ? error.message : String(error));
 }
 
+/** The whole message, for quoting in another one. Its summary is not broken, so that `reasonOf` that one includes it. */
+export function quoteOf(error: unknown): string {
+    return error instanceof MkeError ? formatUnbroken(error.details) : messageOf(error);
+}
+
 /** The whole summary of the message on one line, for logs. It omits command output and advice. */
 export function reasonOf(error: unknown): string {
     return firstLine(error instanceof MkeError ? printable(summaryOf(error.details)) : messageOf(error));
@@ -293,6 +298,10 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 }
 
 function formatErrorMessage(details: ErrorDetails): string {
+    return fitSummary(formatUnbroken(details));
+}
+
+function formatUnbroken(details: ErrorDetails): string {
     const { output = "", advice, followsFailure = false } = details;
     const topic = followsFailure ? undefined : details.topic;
     const message = formatMessage({
@@ -300,7 +309,7 @@ function formatErrorMessage(details: ErrorDetails): string {
         evidence: abridge(output),
         advice: [adviceText(advice), topic && `Runbook: ${documentPath("runbook.md")}#${topic}`],
     });
-    return fitSummary(printable(message));
+    return printable(message);
 }
 
 function abridge(text: string): string[] {

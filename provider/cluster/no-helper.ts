@@ -276,7 +276,7 @@ const CONTROLLERS_CHANGED_ADVICE = adviceText([
 
 const SECRET_HOSTS_ADVICE = adviceText([
     "The addresses of the previous controllers are secrets, and no peer address leads to them.",
-    "Run `pulumi up --refresh`, which reads those secrets, or add a running controller to " + "`cluster.controllers`.",
+    "Run `pulumi up --refresh`, which reads those secrets, or add a running controller to `cluster.controllers`.",
 ]);
 
 /** No listed host runs k0s. In a new stack, that is the common mistake of declaring a cluster that does not exist yet. */

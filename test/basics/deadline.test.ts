@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline, type PollResult, pollInterval, waitFor, type WaitOptions } from "../../provider/basics/deadline";
-import { ConnectionError, LockError, RefusedError, TimeoutError } from "../../provider/basics/errors";
+import { ConnectionError, LockError, reasonOf, RefusedError, TimeoutError } from "../../provider/basics/errors";
 
 const refused = new ConnectionError({ stage: "asking", what: "connection refused" });
 
@@ -98,6 +98,14 @@ describe("waiting for a state", () => {
             [...new Set(told)],
             ["a learner", "a learner; then a check failed: asking: connection refused"],
         );
+    });
+
+    it("keeps all of a long failure in its reason", async () => {
+        const what = `${"a long cause, ".repeat(15)}and its end`;
+        await assert.rejects(wait(looks(new ConnectionError({ stage: "asking", what })), 0), (error: Error) => {
+            assert.equal(reasonOf(error), `waiting on 10.0.0.3: gave up waiting; last seen: asking: ${what}`);
+            return true;
+        });
     });
 
     it("says in the end which passing error it met last, and what to do", async () => {

@@ -48,7 +48,7 @@ export function planClusterDestroy(
     if (refusal !== undefined) return refusal;
     if (cluster.members.length !== 1) {
         const advice =
-            "Add another controller of this cluster to `cluster.controllers`, so that it can perform the " + "removal.";
+            "Add another controller of this cluster to `cluster.controllers`, so that it can perform the removal.";
         return { ...refuse("it is not the only etcd member", [], "quorum"), advice };
     }
     if (onLastController !== "reset") {

@@ -359,7 +359,7 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
 }
 
 const STRANDED_ADVICE = adviceText([
-    "Point the workers at a load balancer or at a controller that stays, as the runbook shows, then " + "run again.",
+    "Point the workers at a load balancer or at a controller that stays, as the runbook shows, then run again.",
     "A run redirects only its own workers, if a controller stays and their SSH works. If `--target` or " +
         "`--exclude` left them out, run again without it.",
     DELETE_ORDER_ADVICE,
