@@ -11,6 +11,7 @@
  * An "add-on" is a DaemonSet that is not an essential component, such as a CSI driver.
  */
 import { type Deadline, throttled, waitFor } from "../../basics/deadline";
+import { formatMessage } from "../../basics/message";
 import { shortList } from "../../basics/text";
 import { describeIsolation, failingChecks, collectReasons, findRegressions } from "../../decide/health/health";
 import {
@@ -78,6 +79,15 @@ export async function waitForPods(
     host.progress.health = { ...finalPods.health, ...networkHealth };
     for (const warning of new Set(collectHealthWarnings(host, finalPods, networkHealth)))
         host.log.warn(redactToSingleLine(warning, host.inputs));
+    const isolation = describeIsolation(networkHealth);
+    if (isolation !== undefined)
+        host.log.warn(
+            formatMessage({
+                what: "its pods appear to be cut off from the other nodes",
+                evidence: redactToSingleLine(isolation, host.inputs),
+                advice: `Check network policies, ${NETWORK_ADVICE}.`,
+            }),
+        );
 }
 
 function waitForSystemPods(
@@ -226,7 +236,6 @@ function collectHealthWarnings(
         ({ component = "" }) => health[POD_CHECK_PREFIX + component]?.status !== "pending",
     );
     const skipReason = networkHealth[HEALTH_CHECK.address]?.what;
-    const isolation = describeIsolation(networkHealth);
     const warnings = [
         ...describeFailingPods(nonPendingPods, cluster.kube.now()),
         ...collectReasons(failingChecks(findRegressions(markAllPassed(checksWithoutPodFault), health))),
@@ -238,9 +247,5 @@ function collectHealthWarnings(
     if (progress.baseline?.[HEALTH_CHECK.address]?.status === "failing")
         warnings.push("pods could not start before the change, so that was not checked afterwards");
     if (skipReason !== undefined) warnings.push(`could not check that Node ${nodeName} can start pods: ${skipReason}`);
-    if (isolation !== undefined)
-        warnings.push(
-            `its pods appear to be cut off from the other nodes: ${isolation}. Check network policies, ${NETWORK_ADVICE}`,
-        );
     return warnings;
 }

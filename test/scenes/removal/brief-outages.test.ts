@@ -172,7 +172,7 @@ describeScenes("a node that is briefly down", __filename, [
         async play(scene) {
             makeNotReady(scene, "w1", 50);
             await scene.preview(SHRUNK, { env: { PULUMI_MKE_PREVIEW: "live" } });
-            assert.match(scene.log.join("\n"), /Node w1 has only just become NotReady.*`up` waits/);
+            assert.match(scene.log.join("\n"), /Node w1 has only just become NotReady.*\s+`up` waits/);
         },
     },
     {

@@ -13,7 +13,7 @@ describeScenes("a command that fails during a removal", __filename, [
         async play(scene) {
             const { failingScripts } = scene.sim.getHost("w1");
             failingScripts.set("reset", "No space left on device");
-            assert.match(await scene.tryUp(WITHOUT_W1), new RegExp(`${NEXT_STEP.source} To keep this node`));
+            assert.match(await scene.tryUp(WITHOUT_W1), new RegExp(`${NEXT_STEP.source}\nTo keep this node`));
             failingScripts.clear();
             await scene.up(WITHOUT_W1);
         },

@@ -31,7 +31,10 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
                         () => damage.set(sim.getHost("w2"), true, sim),
                     );
                     assert.match(await fleet.tryUp(program), damage.error);
-                    assert.equal(/warning: .*source\/destination check/.test(fleet.log), what === "no traffic reaches");
+                    assert.equal(
+                        /warning: .*cut off.*\n.*\n.*source\/destination check/.test(fleet.log),
+                        what === "no traffic reaches",
+                    );
                     assert.match(await fleet.tryUp(program), damage.error);
                     assert.deepEqual(differences(sim, ["c1", "w1", "w2"]), []);
                     damage.set(sim.getHost("w2"), false, sim);
