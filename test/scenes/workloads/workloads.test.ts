@@ -215,7 +215,8 @@ describeScenes("the workloads of a drained node", __filename, [
         async play(scene) {
             const web = scene.apps.add({ ...WEB, antiAffinity: true });
             scene.once(isReset, ({ host = "" }) => scene.sim.getHost(host).missingImages.add("web"));
-            for (const run of [1, 2]) assert.match(await scene.tryUp(IN_PLACE), /web has 1 of 2 .*Image/, `run ${run}`);
+            for (const run of [1, 2])
+                assert.match(await scene.tryUp(IN_PLACE), /web has 1 of 2 .*\s+.*Image/, `run ${run}`);
             assert.deepEqual([scene.erased.length, web.minServing], [1, 1]);
         },
     },
