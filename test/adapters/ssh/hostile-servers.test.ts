@@ -232,7 +232,7 @@ describeWithBothClients("a misbehaving SSH server @long", (client) => {
         [
             "ones of the last century",
             ["Ciphers aes128-cbc,3des-cbc"],
-            /no matching cipher: the host offers aes128-cbc, 3des-cbc; pulumi-mke supports aes128-gcm/,
+            /no matching cipher: the host offers aes128-cbc, 3des-cbc;?\s+pulumi-mke supports aes128-gcm/,
         ],
     ];
     if (client.openSsh === undefined)

@@ -21,7 +21,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
         running: ["w1"],
         async play(operator, sim) {
             await refuseBesideDeadWorker(operator, sim);
-            operator.setAdvisedInput("w2", /`(preflight: [^`]+)`/);
+            operator.setAdvisedInput("w2", /^ +(preflight: .+)$/m);
             await operator.up();
             sim.getHost("w1").powerOn();
         },
@@ -36,7 +36,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
             operator.program.delete("c2");
             await operator.expectRefusal();
             operator.quote(/restore it/);
-            operator.setAdvisedInput("c2", /`(preflight: [^`]+)`/);
+            operator.setAdvisedInput("c2", /^ +(preflight: .+)$/m);
             await operator.adopt("c2", { allowStrandedWorkers: true });
             operator.program.delete("c2");
             await operator.up();
