@@ -63,9 +63,9 @@ describeScenes("MkeConfig with public addresses", __filename, [
         start: tutorialCluster({ hasCloudInit: false }),
         async play(scene) {
             assert.deepEqual(listed(scene), PUBLIC);
-            assert.match(scene.warnings, /not added.*203.0.113.1, 203.0.113.2, 203.0.113.3/);
+            assert.match(scene.warnings, /not added.*\s+203.0.113.1, 203.0.113.2, 203.0.113.3/);
             await scene.up({ cp: "c1 c2 c4" });
-            assert.match(scene.warnings, /none was removed.*203.0.113.1, 203.0.113.2, 203.0.113.3/);
+            assert.match(scene.warnings, /none was removed.*\s+203.0.113.1, 203.0.113.2, 203.0.113.3/);
             assert.deepEqual(listed(scene), [scene.sim.getHost("c4").address, ...PUBLIC]);
         },
     },
