@@ -186,7 +186,7 @@ const CASES: readonly RolloutCase[] = [
         },
     },
     {
-        title: "waits for a command that outlived its connection before it runs it again and reboots",
+        title: "waits for a command that outlived its connection, and repeats it and reboots only in the next run",
         start: ONE,
         async play(fleet) {
             const { sim } = fleet;
@@ -199,6 +199,9 @@ const CASES: readonly RolloutCase[] = [
                     () => (w1.bootSeconds = sim.now < w1.commandRunsUntil ? Infinity : 45),
                 );
             });
+            assert.match(await fleet.tryUp({ pool: patch() }), /may have run, so this run does not repeat it/);
+            assert.ok(sim.now >= w1.commandRunsUntil, "the run ended before the command");
+            assert.doesNotMatch(stepsOn(fleet, "w1").join(), /reboot/);
             await fleet.converge({ pool: patch() });
             assert.match(stepsOn(fleet, "w1").join(), /echo patch,reboot$/);
         },
