@@ -260,7 +260,10 @@ function describeReplacement(old: NodeOutputs, news: RawObject, order: Replaceme
  * whether that resource is being replaced or destroyed.
  */
 export function effectOfCascade({ host, role, drain }: NodeOutputs, oldHostOutcome: string | undefined): string {
-    return `${host} is ${oldHostOutcome ?? describeRemoval(role, drain)}; it has a successor only if that resource is being replaced`;
+    return formatMessage({
+        what: `${host} is ${oldHostOutcome ?? describeRemoval(role, drain)}`,
+        evidence: "it has a successor only if that resource is being replaced",
+    });
 }
 
 /** Describes a node's removal. `role` is undefined for a controller if it is unknown whether it runs a kubelet. */

@@ -173,7 +173,8 @@ async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline
     throw new RefusedError({
         stage: CHECK_FILES_STAGE,
         host: target.address,
-        what: `the backup would overwrite files that pulumi-mke did not create: ${conflictingFiles.map(({ path }) => path).join(", ")}`,
+        what: "the backup would overwrite files that pulumi-mke did not create",
+        output: conflictingFiles.map(({ path }) => path).join(", "),
         advice: "Move them away, then run the command again.",
     });
 }
