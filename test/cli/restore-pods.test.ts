@@ -59,6 +59,6 @@ describe("restoring a backup that predates a worker", function () {
         sim.getHost("w1").cniError = "no such plugin";
         const { code, stderr } = await restore({ timeouts: { ready: 3 } });
         assert.notEqual(code, 0);
-        assert.match(stderr, /gets no address on Node w1; .*no such plugin[^]*run the command again/);
+        assert.match(stderr, /gets no address on Node w1;?\s+.*no such plugin[^]*run the command again/);
     });
 });

@@ -27,7 +27,7 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
             const error = await engine
                 .up(pools(scene, { blue: {}, [pool]: { b: host } }))
                 .then(() => "no error", String);
-            const printed = /`aliases: (\[.*?\])`/.exec(error)?.[1] ?? assert.fail(error);
+            const printed = /^ +aliases: (\[.*\])$/m.exec(error)?.[1] ?? assert.fail(error);
             const opts = { aliases: JSON.parse(printed) as string[] };
             await engine.up(pools(scene, { blue: {}, [pool]: { b: { host, opts } } }));
             assert.deepEqual(await engine.resourceNames("WorkerNode"), [`${pool}-b`]);

@@ -77,7 +77,7 @@ describe("a worker's pod network", () => {
         sim.getHost("w1").cniError = "no IP ranges specified";
         await assert.rejects(
             join(QUICK),
-            /gets no address on Node w1; .*CreatePodSandboxError: .*no IP ranges specified/,
+            /gets no address on Node w1;?\s+.*CreatePodSandboxError: .*no IP ranges specified/,
         );
         assert.deepEqual(probes(), []);
     });

@@ -36,7 +36,7 @@ describe("a worker and the pods that k0s runs on it", () => {
         sim.getHost("w1").missingImages.add("kube-proxy");
         await assert.rejects(
             join(),
-            /pod kube-proxy-w1 is not Ready; pod kube-proxy-w1: ErrImageNeverPull[^]*image bundle/,
+            /pod kube-proxy-w1 is not Ready;?\s+pod kube-proxy-w1: ErrImageNeverPull[^]*image bundle/,
         );
     });
 

@@ -141,7 +141,7 @@ describeEngine("advice after a run that has gone wrong", (start) => {
         const moved = twoPools(scene, [], ["w1", "w2"], { adopt: "takeOver", installFlags: ["--debug"] });
         assert.match(
             await refusalOf(scene, () => scene.engine.up(moved)),
-            /keeps its own values instead of the program's\s+--/,
+            /keeps its own values instead of the program's \[\S+\]\s+--/,
         );
         assert.match(
             await refusalOf(scene, () => scene.engine.up(original)),

@@ -158,7 +158,7 @@ describeEngine("a preview", (start) => {
         const said = await outputOf(scene, () => scene.engine.preview(program));
         assert.match(
             said,
-            /role changed\. Effect: 10\.77\.0\.11 is drained, removed from etcd and ERASED; then it joins again \(2 → 1 → 2/,
+            /role changed\. Effect: 10\.77\.0\.11 is drained, removed from etcd and ERASED;?\s+then it joins again \(2 → 1 → 2/,
         );
         assert.doesNotMatch(said, /warning: cp\S*: (?!will be replaced)/);
         await scene.engine.up(program);

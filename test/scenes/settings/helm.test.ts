@@ -55,7 +55,7 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
         async play(scene: Scene) {
             const { helm, listCharts } = await deploy(scene);
             await scene.up(withSpec({}, plane));
-            assert.match(await scene.tryUp(withSpec(spec, plane)), /works again.*db\/db stays|k0s runs with them/);
+            assert.match(await scene.tryUp(withSpec(spec, plane)), /works again.*\n.*db\/db stays|k0s runs with them/);
             assert.match(scene.warnings, /takes over the existing Helm release db\/db/);
             assert.deepEqual(holdersOf(scene, "example/db"), []);
             await scene.up(withSpec({}, plane));
