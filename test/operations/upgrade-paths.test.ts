@@ -62,7 +62,10 @@ describe("a minor upgrade", function () {
         const { sim } = world;
         Object.assign(sim.getHost("c2").options, { etcd: "3.5.21" });
         await adopt(["c1"]);
-        const refusal = { topic: "upgrade-refused", message: /\.12: it runs etcd 3\.5\.21.*v1\.33\.13\+k0s\.1 first/ };
+        const refusal = {
+            topic: "upgrade-refused",
+            message: /\.12: it runs etcd 3\.5\.21.*\s+.*v1\.33\.13\+k0s\.1 first/,
+        };
         await assert.rejects(up(["c1"], upgradeTo(sim, V34)), refusal);
         await assert.rejects(world.create("c3", upgradeTo(sim, V34)), refusal);
         assert.deepEqual([sim.events.filter(isRestart), sim.members().length], [[], 2]);
@@ -75,7 +78,7 @@ describe("a minor upgrade", function () {
         const etcd = { extraArgs: { "experimental-memory-mlock": "true" } };
         sim.addJoinedNode("c2", "controller+worker", { spec: { storage: { etcd } } });
         await adopt(["c1", "c2"]);
-        const message = /\.12: etcd 3\.7 does not start with --experimental-memory-mlock.*\/etc\/k0s\/k0s\.yaml/;
+        const message = /\.12: etcd 3\.7 does not start with --experimental-memory-mlock.*\s+.*\/etc\/k0s\/k0s\.yaml/;
         await assert.rejects(up(["c1"], upgradeTo(sim, V37)), { topic: "upgrade-refused", message });
         assert.deepEqual(sim.events.filter(isRestart), []);
         const { files } = sim.getHost("c2");

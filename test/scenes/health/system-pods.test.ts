@@ -58,7 +58,7 @@ describe("a worker and the pods that k0s runs on it", () => {
         sim.getHost("w1").missingImages.add("nllb");
         const started = performance.now();
         await assert.rejects(join({}), ({ message }: Error) => {
-            assert.match(message, /w1 is not registered; pod nllb-w1: ErrImageNeverPull: .*k0sproject\/nllb:v1/);
+            assert.match(message, /w1 is not registered;?\s+pod nllb-w1: ErrImageNeverPull: .*k0sproject\/nllb:v1/);
             assert.doesNotMatch(message, /CNI|timeouts/);
             return true;
         });
