@@ -63,7 +63,7 @@ const SKIP_ETCD_REMOVAL = stub("stages/membership/leave-etcd", "removeViaEtcdApi
 /** Accepts a host key that differs from the first key seen, or from the key in the state. */
 const IGNORE_HOST_KEY: readonly Patch[] = [
     replace("adapters/ssh/dial", "pin?.hostKey ?? parseExpectedHostKey(sshSettings, host)", "undefined"),
-    replace("adapters/ssh/endpoint", /if \(.*peerKey.*\)$/m, "if (true)"),
+    replace("adapters/ssh/endpoint", /if \(.*peerKey.*\)$/m, "if (false)"),
 ];
 /** Accepts any host key, and disables the check of the machine's identity that precedes each mutating script. */
 const SKIP_MACHINE_GUARD: readonly Patch[] = [

@@ -7,5 +7,7 @@ const CRASH =
 
 export function errorViolations(message: string): string[] {
     if (!PROVIDER_ERROR.test(message) || CRASH.test(message)) return [`an error is not clear: ${message}`];
-    return message.endsWith("\nNothing was changed on this node.") ? [`an error has no next step: ${message}`] : [];
+    // The evidence is indented.
+    const advice = message.split("\n").filter((line, index) => index > 0 && !line.startsWith(" "));
+    return advice.join() === "Nothing was changed on this node." ? [`an error has no next step: ${message}`] : [];
 }
