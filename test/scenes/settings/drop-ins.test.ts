@@ -62,7 +62,7 @@ describeScenes("a containerd drop-in", __filename, [
             const { files } = scene.sim.getHost("w1");
             files.write(DROP_IN, LEGACY_DROP_IN);
             await scene.refresh();
-            assert.match(scene.warnings, /next start: .*runtime.toml is in containerd 1 format/);
+            assert.match(scene.warnings, /next start\n.*runtime.toml is in containerd 1 format/);
             const harmless = { labels: { zone: "a" }, files: { "/etc/motd": { content: "hello" } } };
             await scene.up({ args: { pool: harmless } });
             const restart = { args: { pool: { restartTriggers: [1] } } };
@@ -80,9 +80,9 @@ describeScenes("a containerd drop-in", __filename, [
             await scene.up({ args: { pool: { installFlags: ["--ignore-pre-flight-checks"] } } });
             files.write(DROP_IN, LEGACY_DROP_IN);
             const { daemon } = units;
-            assert.match(await scene.tryUp(), /next start: .*containerd 1 format[^]*Nothing was changed/);
+            assert.match(await scene.tryUp(), /next start\n.*containerd 1 format[^]*Nothing was changed/);
             const maintenance = { id: "1", reboot: "never" as const, commands: ["echo patch"] };
-            assert.match(await scene.tryUp({ args: { pool: { maintenance } } }), /next start: .*containerd 1 format/);
+            assert.match(await scene.tryUp({ args: { pool: { maintenance } } }), /next start\n.*containerd 1 format/);
             assert.ok(units.daemon === daemon, "k0s was restarted");
             files.remove(DROP_IN);
             await scene.up({ args: { pool: { maintenance } } });
@@ -97,7 +97,7 @@ describeScenes("a containerd drop-in", __filename, [
                 args: { pool: { maintenance: { id, reboot: "always" as const, commands: [`echo ${id}`] } } },
             });
             scene.once(ran("echo damage"), () => files.write(DROP_IN, LEGACY_DROP_IN));
-            assert.match(await scene.tryUp(withCommand("damage")), /next start: .*containerd 1 format/);
+            assert.match(await scene.tryUp(withCommand("damage")), /next start\n.*containerd 1 format/);
             assert.ok(scene.usable.includes("w1"));
             scene.once(ran("echo correct"), () => files.write(DROP_IN, "version = 3\n"));
             await scene.up(withCommand("correct"));
@@ -227,7 +227,7 @@ describeScenes("a containerd drop-in", __filename, [
             host.files.write(DROP_IN, LEGACY_DROP_IN);
             await scene.wait();
             const since = scene.sim.events.length;
-            assert.match(await scene.tryUp(program), /next start: .*containerd 1 format/);
+            assert.match(await scene.tryUp(program), /next start\n.*containerd 1 format/);
             assert.deepEqual(scene.sim.events.slice(since).filter(isScript("service")), []);
             host.files.remove(DROP_IN);
             await scene.up(program);
@@ -247,7 +247,7 @@ describeScenes("a containerd drop-in", __filename, [
             failingScripts.clear();
             files.write(DROP_IN, LEGACY_DROP_IN);
             const { daemon } = units;
-            assert.match(await scene.tryUp(withFlags()), /next start: .*containerd 1 format/);
+            assert.match(await scene.tryUp(withFlags()), /next start\n.*containerd 1 format/);
             assert.ok(units.daemon === daemon, "k0s was restarted");
             files.remove(DROP_IN);
             await scene.up(withFlags());
@@ -261,7 +261,7 @@ describeScenes("a containerd drop-in", __filename, [
             const { files, units } = scene.sim.getHost("w3");
             const program = { ...WITH_W3, per: { w3: { hooks: { beforeAdd: ["echo prepare"] } } } };
             files.write(DROP_IN, LEGACY_DROP_IN);
-            assert.match(await scene.tryUp(program), /next start: .*containerd 1 format/);
+            assert.match(await scene.tryUp(program), /next start\n.*containerd 1 format/);
             assert.equal(units.installed, undefined);
             scene.once(ran("echo prepare"), () => files.write(DROP_IN, "version = 3\n"));
             await scene.up(program);
@@ -300,7 +300,7 @@ describeScenes("a containerd drop-in", __filename, [
             files.write(DROP_IN, "version = 3\n");
             await scene.up({ per: { w1: withDropIn("version = 3\n") } });
             files.write(DROP_IN, LEGACY_DROP_IN);
-            assert.match(await scene.tryUp({ per: { w1: { triggers: [1] } } }), /not removed.*containerd 1 format/);
+            assert.match(await scene.tryUp({ per: { w1: { triggers: [1] } } }), /not removed.*\n.*containerd 1 format/);
             assert.deepEqual(scene.erased, []);
         },
     },
@@ -310,7 +310,10 @@ describeScenes("a containerd drop-in", __filename, [
         async play(scene) {
             await scene.up({ per: { w1: withDropIn("version = 3\n") } });
             scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
-            assert.match(await scene.tryUp({ per: { w1: { triggers: [1] } } }), /not removed.*would copy a drop-in/);
+            assert.match(
+                await scene.tryUp({ per: { w1: { triggers: [1] } } }),
+                /not removed.*\n.*would copy a drop-in/,
+            );
             assert.deepEqual(scene.erased, []);
         },
     },
