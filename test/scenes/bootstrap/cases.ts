@@ -143,9 +143,9 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             await site.up(ONE, { only: [BOOTSTRAP_RESOURCE] });
             files.write(DROP_IN, LEGACY_DROP_IN);
             const { changeCount: changes } = site;
-            assert.match(await site.tryUp(ONE), /next start: .*containerd 1 format/);
+            assert.match(await site.tryUp(ONE), /next start\n.*containerd 1 format/);
             assert.equal(site.changeCount, changes);
-            assert.match(await site.tryUp(ONE, { hooks }), /next start: .*containerd 1 format/);
+            assert.match(await site.tryUp(ONE, { hooks }), /next start\n.*containerd 1 format/);
             assert.equal(units.installed, undefined);
             subscribe(site.sim, (event) => isCommandStart("echo prepare")(event) && files.remove(DROP_IN));
             await site.up(ONE, { hooks });

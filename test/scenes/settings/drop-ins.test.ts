@@ -62,7 +62,7 @@ describeScenes("a containerd drop-in", __filename, [
             const { files } = scene.sim.getHost("w1");
             files.write(DROP_IN, LEGACY_DROP_IN);
             await scene.refresh();
-            assert.match(scene.warnings, /next start\n.*runtime.toml is in containerd 1 format/);
+            assert.match(scene.warnings, /next start: .*runtime.toml is in containerd 1 format/);
             const harmless = { labels: { zone: "a" }, files: { "/etc/motd": { content: "hello" } } };
             await scene.up({ args: { pool: harmless } });
             const restart = { args: { pool: { restartTriggers: [1] } } };
