@@ -131,7 +131,10 @@ describe("node settings that the program does not specify", () => {
             sim.addJoinedNode("w2", "worker");
             const { daemon } = sim.getHost("w2").units;
             await assertStable("w2", await create("w2"));
-            assert.equal(log.match(/lacks .*root-dir=\/var\/lib\/kubelet, --profile=mke-default-worker/g)?.length, 2);
+            assert.equal(
+                log.match(/lacks .*\n.*root-dir=\/var\/lib\/kubelet, --profile=mke-default-worker/g)?.length,
+                2,
+            );
             assert.ok(sim.getHost("w2").units.daemon === daemon);
         });
     });
