@@ -15,7 +15,7 @@ import {
     messageOf,
     MkeError,
     type OtherMachineError,
-    reasonOf,
+    quoteOf,
 } from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
 import { SSH_KEEPALIVE } from "../../model/options/ssh-settings";
@@ -101,7 +101,7 @@ export async function dial(
                 const input = limitReached ? "connection.dialErrorLimit" : deadline.input;
                 throw rejection ?? retriesExhaustedError(error, failures, { port: sshSettings.port, input });
             }
-            deadline.reportStatus(reasonOf(error));
+            deadline.reportStatus(quoteOf(error));
         }
         await sleep(pause);
         pause = Math.min(pause * PAUSE_FACTOR, LONGEST_PAUSE);

@@ -160,7 +160,10 @@ describeScenes("a node's turn", __filename, [
                 });
                 sim.addPod("w1", { name: "db", blocked: true });
             });
-            assert.match(await scene.tryUp({ per: { w1: { ...PATCH, drain: { timeout: 20 } } } }), /draining.*db/);
+            assert.match(
+                await scene.tryUp({ per: { w1: { ...PATCH, drain: { timeout: 20 } } } }),
+                /draining.*\n.*default\/db/,
+            );
             assert.equal(sim.getHost("w1").bootCount, 0);
         },
     },

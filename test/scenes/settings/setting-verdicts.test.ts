@@ -37,7 +37,7 @@ describeScenes("the verdict on changed k0s settings", __filename, [
             };
             flap();
             await scene.up(withSpec(withCharts(helmChart("db"))));
-            assert.match(scene.warnings, /not checked after the change.*DNS/);
+            assert.match(scene.warnings, /not checked after the change.*\n.*DNS/);
         },
     },
     {
