@@ -4,7 +4,7 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import type { Simulation } from "../../world/sim";
 import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
 import { drainRecordsOf } from "./recording";
-import { CUSTOM, type StateScenario } from "./scenes";
+import { ADOPTED_MANIFEST, CREATED_MANIFEST, CUSTOM, type StateScenario } from "./scenes";
 
 /** The machines whose nodes were not ready when the state was recorded. */
 export function troubledIn({ status }: StateScenario): string[] {
@@ -35,6 +35,12 @@ export function assertRunning(sim: Simulation, scene: StateScenario): void {
     }
     assert.deepEqual(drainRecordsOf(sim), {});
     sim.assertInvariants();
+}
+
+/** Both manifests hold a Namespace, so only the record of their origins tells them apart. */
+export function assertManifestsDropped(sim: Simulation, { controllers }: StateScenario): void {
+    const hostsWith = (path: string) => controllers.filter((name) => sim.getHost(name).files.exists(path));
+    assert.deepEqual([hostsWith(ADOPTED_MANIFEST), hostsWith(CREATED_MANIFEST)], [controllers, []]);
 }
 
 export function assertErased({ hosts }: Simulation): void {

@@ -4,7 +4,7 @@ import { caFingerprint } from "../../../provider/adapters/host/probe";
 import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";
 import { RESOURCES, type Simulation } from "../../world/sim";
 import { parseKey } from "../../world/sim/servers/ssh-server";
-import { mark, memberIds, type Recording, restoreWorkloads, settleMachines } from "./recording";
+import { annotateCluster, mark, memberIds, type Recording, restoreWorkloads, settleMachines } from "./recording";
 import { resourceOf, SCENES } from "./scenes";
 
 /** Marks of an object that Pulumi made of a secret, and the field that holds its value as JSON when it was decrypted. */
@@ -88,6 +88,7 @@ export function fit(sim: Simulation, recording: Recording, state: Deployment): D
     const { machines, nodes } = recording;
     mark(sim, mapped({ machines, nodes }, change) as Pick<Recording, "machines" | "nodes">);
     restoreWorkloads(sim, recording);
+    if (recording.clusterAnnotations !== undefined) annotateCluster(sim, recording.clusterAnnotations);
     const token = resourcesIn(state).get("token");
     if (token !== undefined) {
         const metadata = { name: `bootstrap-token-${token.id}`, namespace: "kube-system" };

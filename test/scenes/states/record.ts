@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { writeManifest } from "../../world/engine/stack-files";
 import { K0S_VERSION, type Simulation } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
@@ -40,6 +41,7 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
 
 async function play(scene: StateScenario, sim: Simulation, engine: Engine): Promise<void> {
     if (scene.isBootstrapped !== true) startCluster(sim);
+    if (scene.hasManifests === true) writeManifest(sim, "c1", "platform/shop");
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
     if (scene.components === "plugin") await installPlugin(engine);
     if (pendingDeletesOf(scene).length > 0) {

@@ -6,7 +6,7 @@ import { fakeK0sBinary, RESOURCES, type Simulation } from "../../world/sim";
 import { versionOfBinary } from "../../world/sim/model/k0s-binary";
 import type { KubeObject } from "../../world/sim/model/store";
 import { root } from "../../world/support/root";
-import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
+import { CUSTOM, MANIFEST_FILES, type SceneName, SCENES, startCluster } from "./scenes";
 import { parseWithShared, type SharedValues, shareRepeats } from "./shared-values";
 
 export const FOLDER = join(root, "test", "scenes", "states");
@@ -20,6 +20,8 @@ const KEPT_FILES = [
     "/etc/systemd/system/k0scontroller.service.d/pulumi-mke.conf",
     "/etc/systemd/system/k0sworker.service.d/pulumi-mke.conf",
     ...Object.keys(CUSTOM.files),
+    ...Object.keys(MANIFEST_FILES),
+    "/var/lib/k0s/manifests/.pulumi-mke-copies.json",
 ];
 const K0S_PATH = "/usr/local/bin/k0s";
 /** The label of the Leases that hold drain records. */
@@ -35,6 +37,8 @@ export interface Recording {
     readonly drainRecords?: Readonly<Record<string, RecordedMetadata>>;
     /** The Nodes of each Deployment's pods. Recorded since 0.8.0. */
     readonly applications?: Readonly<Record<string, readonly string[]>>;
+    /** The annotations of the namespace `kube-system`. Recorded since 0.15.0. */
+    readonly clusterAnnotations?: Readonly<Record<string, string>>;
     /** etcd member IDs, hexadecimal, by the name of the member. */
     readonly members: Readonly<Record<string, string>>;
     /** `pulumi stack export`: secrets are encrypted with the passphrase of `test/world/support/engine-backend.ts`. */
@@ -64,6 +68,7 @@ export function recordingOf(sim: Simulation, release: string, scene: SceneName, 
         nodes: metadataByName(sim.cluster.store.list(RESOURCES.nodes)),
         drainRecords: drainRecordsOf(sim),
         applications: Object.fromEntries(sim.cluster.apps.all.map(({ options, nodes }) => [options.name, nodes])),
+        clusterAnnotations: sim.cluster.store.get(RESOURCES.namespaces, "kube-system")?.metadata.annotations ?? {},
         members: memberIds(sim),
         state: withoutPlaces(state),
     };
@@ -130,6 +135,14 @@ export function mark(sim: Simulation, { machines, nodes }: Pick<Recording, "mach
             sim.cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => Object.assign(metadata, recorded)),
         );
     }
+}
+
+export function annotateCluster({ cluster, world }: Simulation, annotations: RecordedMetadata["annotations"]): void {
+    world.runAtomically(() =>
+        cluster.store.update(RESOURCES.namespaces, "kube-system", ({ metadata }) =>
+            Object.assign(metadata, { annotations }),
+        ),
+    );
 }
 
 /** Starts the applications, all Ready, and creates the drain records as if they had just been written: records expire. */

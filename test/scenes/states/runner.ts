@@ -5,7 +5,7 @@ import type { Simulation } from "../../world/sim";
 import { serveCases } from "../../world/engine/forked-cases";
 import { register } from "../../world/engine/sdk-program";
 import { type Outcome, Stack } from "../../world/engine/stack";
-import { afterRefresh, assertErased, assertRunning, troubledIn } from "./checks";
+import { afterRefresh, assertErased, assertManifestsDropped, assertRunning, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
@@ -41,8 +41,8 @@ function load(stack: Stack, state: Deployment): void {
 }
 
 async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promise<void> {
-    const up = async (): Promise<string[]> => {
-        const declare = () => declareNodes(scene, sim.connectionArgs("c1"));
+    const up = async (declared = scene): Promise<string[]> => {
+        const declare = () => declareNodes(declared, sim.connectionArgs("c1"));
         const { program, dependencies } = await register(stack.name, declare, "mke");
         return summary(await stack.up(program, { dependencies })).sort();
     };
@@ -65,6 +65,12 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
     );
     assert.deepEqual(new Set(statuses()), new Set(["ready"]));
     assertRunning(sim, scene);
+
+    if (scene.hasManifests === true) {
+        const updates = scene.controllers.map((machine) => `update ${resourceOf(scene, machine)}`);
+        assert.deepEqual(await up({ ...scene, hasManifests: false }), updates);
+        assertManifestsDropped(sim, scene);
+    }
 
     const errors = errorsOf(await stack.up(new Map()));
     if (scene.components === "lists") {

@@ -11,6 +11,7 @@ import {
     MkeWorkerPool,
 } from "pulumi-mke";
 import { Cluster, type ClusterComponentArgs } from "../../../sdk/plugin/cluster";
+import { manifestPath, namespaces } from "../../world/engine/stack-files";
 import { K0S_VERSION, type Simulation, startSimulation } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
 import { RemoteCluster } from "../e2e/remote-cluster";
@@ -59,6 +60,8 @@ export interface StateScenario {
     readonly failsAt?: string;
     /** The program has an `MkeJoinToken` with the name `token`. */
     readonly hasJoinToken?: true;
+    /** The control plane's `files` are `MANIFEST_FILES`. */
+    readonly hasManifests?: boolean;
     /** The pool's drain settings. */
     readonly drain?: DrainArgs;
     /** A Deployment with two replicas on the old worker. Its image is missing on w1 until the state is recorded. */
@@ -75,6 +78,14 @@ export const CUSTOM = {
         afterRemove: ["echo after remove"],
     },
 } as const;
+
+/** The first is on c1 before its entry; the second is created by its entry. */
+export const ADOPTED_MANIFEST = manifestPath("platform/shop");
+export const CREATED_MANIFEST = manifestPath("platform/tools");
+export const MANIFEST_FILES = {
+    [ADOPTED_MANIFEST]: { content: namespaces("shop") },
+    [CREATED_MANIFEST]: { content: namespaces("tools") },
+};
 
 const JOINED = {
     controllers: ["c1", "c2", "c3"],
@@ -113,6 +124,7 @@ export const SCENES = {
         hasJoinToken: true,
     },
     customized: { ...JOINED, isCustomized: true },
+    manifests: { ...JOINED, components: "records", hasManifests: true },
     bootstrapped: { ...JOINED, components: "records", isBootstrapped: true },
     upgraded: { ...JOINED, components: "records", upgradesTo: UPGRADE_TARGET },
     "upgrade-deferred": {
@@ -279,6 +291,7 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
     const { cluster, nodes } = new MkeControlPlane("controller", {
         ...common(controllers),
         ...(scene.defaults && { defaults: scene.defaults }),
+        ...(scene.hasManifests === true && { files: MANIFEST_FILES }),
         ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
         ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
     });
