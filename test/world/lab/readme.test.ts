@@ -11,7 +11,7 @@ import { blocksOf } from "../../docs/blocks";
 import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
 import { skipWithout } from "../support/prerequisites";
-import { assertCluster } from "./checks";
+import { assertCluster, waitForStableNodes } from "./checks";
 import { DEFAULT_FLAGS, defaultConfig, NODE_BALANCER, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
 import type { K0sBinary } from "./from-blank";
@@ -165,6 +165,7 @@ describeOnOwnLab("the adoption guide, followed from an empty folder", { controll
         skipWithout(this, "pulumi-language-nodejs", "busybox");
         await lab().placeImage(w1);
         await joinManually(w1, c1, { k0s: k0sUnderTest().localPath, isWorker: true });
+        await waitForStableNodes(c1);
         const invocationIds = await k0sInvocationIds([c1, w1]);
 
         for (const name of ["bin", "project"]) await mkdir(join(folder, name));
