@@ -3,7 +3,7 @@
  * before the drain. Only the kubelet has the credentials, so it gets a "pull pod" in the workload's namespace.
  */
 import { KubeError } from "../adapters/kube/errors";
-import { type Deadline, type PollResult, waitFor } from "../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { reasonOf, TimeoutError } from "../basics/errors";
 import { formatCount, shortList } from "../basics/text";
 import { describeFault, hasPullError, lastPullActivity } from "../decide/workloads/pod-start";
@@ -25,8 +25,8 @@ const LIFETIME_MARGIN_SECONDS = 600;
 
 interface Pull extends PlannedPull {
     readonly pullPod: PullPod;
-    /** By the API server's clock. */
-    readonly startedAt: number;
+    /** Until this expires, the pull is awaited even if the kubelet has not begun it. */
+    readonly gracePeriod: Deadline;
     /** The containers with a pull error at the latest poll. */
     errors: readonly WaitingContainer[];
     /** Unless set, the pull is still awaited. */
@@ -67,7 +67,7 @@ const pullImages = loggedStage(
                     lifetimeSeconds: Math.ceil(operation.inputs.drain.timeout) + LIFETIME_MARGIN_SECONDS,
                 };
                 if (await createPullPod(operation, plan, pullPod))
-                    started.push({ ...plan, pullPod, startedAt: operation.cluster.kube.now(), errors: [] });
+                    started.push({ ...plan, pullPod, gracePeriod: Deadline.after(PULL_IDLE_MS), errors: [] });
             }
             await awaitPulls(operation, started, deadline);
             return started;
@@ -125,7 +125,7 @@ async function observePull(operation: Operation, pull: Pull): Promise<void> {
     if (verdict === "pulled" || verdict === "abandoned") pull.end = verdict;
     if (verdict === "abandoned") skip(operation, pull, `Node ${pull.node.name} has not accepted a pod for that`);
     // Listing events is expensive, so that waits until they can matter.
-    if (verdict !== "undecided" || kube.now() - pull.startedAt < PULL_IDLE_MS) return;
+    if (verdict !== "undecided" || !pull.gracePeriod.expired) return;
     const events = await kube.podStarts.eventsOf(pull.pullPod);
     if (kube.now() - lastPullActivity(events, kube.now()) < PULL_IDLE_MS) return;
     pull.end = "abandoned";

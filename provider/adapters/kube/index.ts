@@ -65,6 +65,7 @@ export interface Kube {
     /**
      * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed
      * since. Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.
+     * It can step in both directions, so measure a wait with a `Deadline` instead.
      */
     now(): number;
 

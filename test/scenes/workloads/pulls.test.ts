@@ -207,13 +207,17 @@ describeScenes("pulling images before a drain", __filename, [
             assert.deepEqual([createdPullPods(scene).length, [...scene.apps.barePods.executed]], [1, []]);
         },
     },
-    {
-        title: "lets the drain go on after 60 s without a pull in progress",
+    ...[0, 20, -20].map((clockStep) => ({
+        title: `lets the drain go on after 60 s without a pull in progress, if the cluster's clock steps by ${clockStep} s`,
         start,
-        async play(scene) {
+        async play(scene: Scene) {
             scene.apps.add(DB);
+            const { world } = scene.sim;
             const w3 = scene.sim.getHost("w3");
-            scene.once(isPullPodCreation, () => (w3.cniError = "no address left"));
+            scene.once(isPullPodCreation, () => {
+                w3.cniError = "no address left";
+                world.clock.after(10, () => Object.assign(world, { clockSkew: clockStep }));
+            });
             scene.once(
                 ({ detail }) => /^DELETE .*pulumi-mke-pull/.test(detail),
                 () => (w3.cniError = undefined),
@@ -221,7 +225,7 @@ describeScenes("pulling images before a drain", __filename, [
             await scene.up(REPLACED);
             assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 pod after 6\d\.\d s/);
         },
-    },
+    })),
     {
         title: "lets the drain go on if the pull outlasts the timeout without an error",
         start: { ...start, all: { drain: { timeout: 100 } } },
