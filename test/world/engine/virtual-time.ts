@@ -31,7 +31,8 @@ export function useVirtualTime({ withRealSsh = false } = {}): void {
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));
     const pendingCrypto = countPendingCrypto();
     const clock = install({
-        now: Date.now() - DAYS_AGO * 24 * 3600 * 1000,
+        // Kubernetes truncates times to seconds, so a run only repeats if it starts at the same fraction of a second.
+        now: (Math.floor(Date.now() / 1000) - DAYS_AGO * 24 * 3600) * 1000,
         toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
     });
     const hasPendingWork = (): boolean =>
