@@ -9,13 +9,13 @@ export function pages(): readonly string[] {
             .filter((name) => name.endsWith(".md") && !name.includes("node_modules"))
             .map((name) => `${folder}/${name}`)
             .sort();
-    const guides = inFolder("docs/guides").filter((page) => !isPointer(page));
-    return ["README.md", ".github/CONTRIBUTING.md", "docs/backups.md", ...guides, ...inFolder("examples")];
-}
-
-/** The former path of a merged page: one line that links to its new place. */
-function isPointer(page: string): boolean {
-    return /^This page is now part of \[.+\]\(.+\)\.\n$/.test(readFileSync(join(root, page), "utf8"));
+    return [
+        "README.md",
+        ".github/CONTRIBUTING.md",
+        "docs/backups.md",
+        ...inFolder("docs/guides"),
+        ...inFolder("examples"),
+    ];
 }
 
 /** Of a page, blocks of that language, as they are printed. */
