@@ -8,7 +8,6 @@ const config = new pulumi.Config();
 export const { members, drift } = new MkeControlPlane(
     "controller",
     {
-        defaults: "v1",
         connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
         hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
         bootstrap: true,

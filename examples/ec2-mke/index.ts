@@ -32,7 +32,6 @@ function instance(name: string, zone: string, options: pulumi.CustomResourceOpti
 }
 
 export const { members, drift } = new MkeControlPlane("controller", {
-    defaults: "v1",
     connection,
     hosts: zones,
     cluster: { id: config.require("clusterId") },

@@ -40,7 +40,7 @@ const controllers = zones.map((zone) => {
 });
 // Not `zones.length`: a list that is shortened by mistake would lower its own limit.
 const cluster = { controllers: controllers.map(({ host }) => host), connection, minControllers: 3 };
-const shared = { defaults: "v1", connection, cluster } as const;
+const shared = { connection, cluster };
 
 for (const { name, host } of controllers) {
     // The node depends on its attachments, so it is a target before it joins and until it has left.

@@ -40,7 +40,6 @@ const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 const controlPlane = new MkeControlPlane(
     "controller",
     {
-        defaults: "v1",
         connection,
         hosts: zones,
         bootstrap: true,

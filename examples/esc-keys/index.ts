@@ -7,7 +7,6 @@ const config = new pulumi.Config();
 const connection = { user: "root" };
 
 new MkeWorkerPool("worker", {
-    defaults: "v1",
     cluster: { controllers: config.requireObject<string[]>("controllers"), connection },
     connection,
     hosts: config.requireObject<string[]>("workers"),

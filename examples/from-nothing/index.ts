@@ -5,7 +5,6 @@ import { getClusterOutput, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 const connection = { user: "root", privateKey: new pulumi.Config().requireSecret("privateKey") };
 
 const controlPlane = new MkeControlPlane("controller", {
-    defaults: "v1",
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,

@@ -31,7 +31,6 @@ function server(name: string, flavorName: string, options: pulumi.CustomResource
 const { cluster } = new MkeControlPlane(
     "controller",
     {
-        defaults: "v1",
         connection,
         hosts: ["a", "b", "c"],
         bootstrap: true,

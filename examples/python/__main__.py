@@ -13,7 +13,6 @@ workers = config.get_object("workers") or []
 
 cluster = mke.Cluster(
     "prod",
-    defaults="v1",
     connection={"user": "root", "private_key": config.require_secret("privateKey")},
     control_plane={
         "hosts": {address: {"host": address} for address in controllers},

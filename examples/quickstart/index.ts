@@ -20,7 +20,7 @@ const connection = {
     sudoPassword: config.getSecret("sudoPassword"),
 };
 const cluster = { controllers: [config.require("controller")], connection };
-const shared = { defaults: "v1", cluster, connection } as const;
+const shared = { cluster, connection };
 
 // Each controller depends on the previous one, so that Pulumi replaces them one at a time (3 → 2 → 3).
 const controllerNodes: MkeControllerNode[] = [];

@@ -91,7 +91,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ['npm pack "git+$REPO"', INSTALLED],
         ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
         ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
-        ["npx --no-install pulumi-mke convert hosts.yaml --names address > index.ts", FROM_EMPTY_FOLDER],
+        ["npx --no-install pulumi-mke convert hosts.yaml > index.ts", FROM_EMPTY_FOLDER],
         ["pulumi stack init prod", FROM_EMPTY_FOLDER],
         ["pulumi up", FROM_EMPTY_FOLDER],
     ],
@@ -127,7 +127,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi destroy", cannot(MACHINES, e2e("lifecycle/life", "engine.destroy()"))],
     ],
     "docs/guides/previews.md": [
-        ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "live"')],
+        ["PULUMI_MKE_PREVIEW=offline pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "offline"')],
     ],
     "docs/guides/drift-in-ci.md": [
         ["npm ci", ci("npm ci")],
@@ -219,7 +219,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
         MKE_EXPORT,
         ["npx --no-install pulumi-mke inspect mke4.yaml --steps", MKE_GUIDE],
-        ["npx --no-install pulumi-mke convert mke4.yaml --names address > index.ts", MKE_GUIDE],
+        ["npx --no-install pulumi-mke convert mke4.yaml > index.ts", MKE_GUIDE],
         ["pulumi stack init prod", README_IN_LAB],
         ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
         ["pulumi up", cannot(MACHINES, MKE_GUIDE)],

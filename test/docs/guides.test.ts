@@ -12,16 +12,6 @@ describe("README and the guides", () => {
         assert.deepEqual(complaintsAbout(new Map(programs)), []);
     });
 
-    it("select the recommended defaults in every program that declares a node", () => {
-        const lacksDefaults = (program: string): boolean =>
-            /new (mke\.)?Mke/.test(program) && !program.includes('defaults: "v1"');
-        const all = [...pages(), "docs/hosts-files.md", "docs/outputs.md"];
-        assert.deepEqual(
-            all.filter((page) => programsOf(page).some(lacksDefaults)),
-            [],
-        );
-    });
-
     it("have at least one each", () => {
         const own = pages().filter((page) => page === "README.md" || page.startsWith("docs/guides/"));
         // A diff is an edit of the program that `convert` prints.

@@ -294,7 +294,7 @@ describeEngine(
             const { sim, engine } = scene;
             const runner = new Runner((script) => engine.shell(script));
             ({ folder } = runner);
-            const shared = { ...sharedInputs(scene), timeouts: {}, defaults: "v1" };
+            const shared = { ...sharedInputs(scene), timeouts: {} };
             const cluster = { controllers: [sim.getHost("c1").address], connection: shared.connection };
             const backup = { directory: "backups", passphrase: "correct horse battery staple" };
             /** Every job starts from a clean checkout. */
