@@ -20,7 +20,7 @@ export interface KubeconfigInputs extends QueryInputs {
     /** URL of the API server. */
     readonly server?: string;
     readonly tlsServerName?: string;
-    /** Point at the first usable controller instead of the first listed one. */
+    /** Pass over the listed controllers whose API server stays down. */
     readonly failover: boolean;
     /** Default: the k0s admin. */
     readonly user?: string;

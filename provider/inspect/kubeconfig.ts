@@ -8,10 +8,12 @@ import { resolveServerName } from "../adapters/ssh/server-name";
 import type { Deadline } from "../basics/deadline";
 import { prefixedLog } from "../basics/log";
 import { haveCommonAddress, formatHostPort } from "../model/addresses";
+import type { ControllerAddress } from "../model/inputs";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/query-inputs";
 import { getOrIssueCredentials } from "./credentials";
 import { type CallerOptions, withClusterConnection } from "./cluster-connection";
+import { confirmOutage, type ListedServer, type OutageVerdict } from "./failover";
 
 /**
  * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result
@@ -24,8 +26,9 @@ export function fetchKubeconfig(
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
         const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
         if (credentials === undefined) return undefined;
-        const { server, warning } = await chooseServer(cluster, inputs, deadline);
-        if (warning !== undefined) prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
+        const { server, warnings = [] } = await chooseServer(cluster, inputs, deadline);
+        for (const warning of warnings)
+            prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
         return renderKubeconfig({
             ...credentials,
             server,
@@ -39,15 +42,19 @@ export function fetchKubeconfig(
 interface ServerChoice {
     /** The API server's URL. */
     readonly server: string;
-    readonly warning?: string | undefined;
+    readonly warnings?: readonly string[];
 }
 
+const CHANGE_ADVICE =
+    "A changed kubeconfig can make Pulumi replace a Kubernetes provider and delete what it deployed. Before any such " +
+    "change, set `clusterIdentifier` on that provider, and apply it in a `pulumi up` of its own.";
+
 /**
- * Chooses the `server` input, or else the cluster's external address, or else the first listed controller.
+ * Chooses the `server` input, or else the cluster's external address, or else the first listed controller. With
+ * `failover`, it passes over the controllers whose API server stays down.
  *
- * Controllers are tried in order, so if the connected controller (`helperController`) is not the first, the first was
- * unusable. Even then the server changes only with `failover`, because a changed kubeconfig can make Pulumi replace a
- * Kubernetes provider.
+ * The choice must not depend on which controller SSH has reached (`helperController`), because a changed kubeconfig can
+ * make Pulumi replace a Kubernetes provider.
  */
 async function chooseServer(
     cluster: ClusterConnection,
@@ -56,35 +63,67 @@ async function chooseServer(
 ): Promise<ServerChoice> {
     const { config, apiPort, helperController } = cluster;
     if (inputs.server !== undefined) return { server: inputs.server };
-    const { controllers } = inputs.cluster;
-    const [firstController] = controllers;
-    if (apiAccessOf(config) === "external" || firstController === undefined)
-        return { server: `https://${formatHostPort(apiServerOf(config, ""))}` };
-    const failoverController = inputs.failover
-        ? controllers.find((controller) => controller.host === helperController.address)
-        : undefined;
-    const { host, connection } = failoverController ?? firstController;
-    // Use `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not
-    // resolve on this machine.
-    const name = haveCommonAddress([host], readSans(config))
-        ? host
-        : await resolveServerName(host, connection, deadline);
-    const server = `https://${formatHostPort({ host: name, port: apiPort })}`;
-    if (host === helperController.address)
-        return {
-            server,
-            warning: inputs.tlsServerName === undefined ? await findTlsWarning(cluster, name, deadline) : undefined,
-        };
-    const warning = formatMessage({
-        what: `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail`,
+    const controllers = apiAccessOf(config) === "external" ? [] : inputs.cluster.controllers;
+    // The helper's API server has just responded, so the controllers after it are never chosen.
+    const lastIndex = inputs.failover ? controllers.findIndex(({ host }) => host === helperController.address) : 0;
+    const candidates = controllers.slice(0, Math.max(lastIndex, 0) + 1);
+    // Concurrently, so that several outages take no longer to confirm than one.
+    const checked = await Promise.all(
+        candidates.map(async (controller) => {
+            const listed = { host: controller.host, name: await serverNameOf(controller, config, deadline) };
+            const shouldCheck = inputs.failover && listed.host !== helperController.address;
+            return { ...listed, outage: shouldCheck ? await confirmOutage(cluster, listed, deadline) : undefined };
+        }),
+    );
+    const chosen = checked.find(({ outage }) => outage?.isDown !== true) ?? checked[0];
+    if (chosen === undefined) return { server: `https://${formatHostPort(apiServerOf(config, ""))}` };
+    const { host, name, outage } = chosen;
+    const shouldCheckTls = host === helperController.address && inputs.tlsServerName === undefined;
+    const warnings = [
+        describeFailover(checked.slice(0, checked.indexOf(chosen)), host),
+        host === helperController.address ? undefined : describeSkipped(host, outage),
+        shouldCheckTls ? await findTlsWarning(cluster, name, deadline) : undefined,
+    ];
+    return {
+        server: `https://${formatHostPort({ host: name, port: apiPort })}`,
+        warnings: warnings.filter((warning) => warning !== undefined),
+    };
+}
+
+/**
+ * Uses `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not resolve
+ * on this machine.
+ */
+async function serverNameOf(
+    { host, connection }: ControllerAddress,
+    config: unknown,
+    deadline: Deadline,
+): Promise<string> {
+    return haveCommonAddress([host], readSans(config)) ? host : await resolveServerName(host, connection, deadline);
+}
+
+function describeFailover(downServers: readonly ListedServer[], host: string): string | undefined {
+    if (downServers.length === 0) return undefined;
+    return formatMessage({
+        what: `the kubeconfig fails over to controller ${host}`,
+        evidence: downServers.map((server) => `the API server of ${server.host} stays down`),
+        advice: "It changes back once that API server recovers.",
+    });
+}
+
+/** `outage` is undefined without `failover`. */
+function describeSkipped(host: string, outage: OutageVerdict | undefined): string {
+    return formatMessage({
+        what: `the kubeconfig keeps pointing at controller ${host}, which could not be queried over SSH`,
+        evidence: outage?.isDown === false ? `no failover: ${outage.doubt}` : undefined,
         advice: [
-            `To use ${helperController.address} instead, set \`failover\` (\`kubeconfigFailover\` on ` +
-                "MkeControlPlane) or `server`.",
-            "Set `clusterIdentifier` on a Kubernetes provider first, or a changed kubeconfig can replace " +
-                "everything it deployed.",
+            "The kubeconfig works as long as that controller's API server does. Otherwise, repair the controller.",
+            CHANGE_ADVICE,
+            outage === undefined
+                ? "Then, to use another controller, set `failover` (`kubeconfigFailover` on MkeControlPlane) or `server`."
+                : "Then, to use another controller regardless, list it first or set `server`.",
         ],
     });
-    return { server, warning };
 }
 
 /**
@@ -106,8 +145,10 @@ async function findTlsWarning(
     if (matchingSan !== undefined) return undefined;
     return formatMessage({
         what: `the API server's certificate does not name ${name}, so the kubeconfig will fail TLS verification`,
-        advice:
+        advice: [
             'Set `tlsServerName: "kubernetes"` (`kubeconfigTlsServerName` on MkeControlPlane, ' +
-            "`--tls-server-name` on the command line).",
+                "`--tls-server-name` on the command line).",
+            CHANGE_ADVICE,
+        ],
     });
 }

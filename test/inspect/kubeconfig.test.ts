@@ -79,7 +79,10 @@ describe("a kubeconfig of a cluster", () => {
             let warning = "";
             const caller = { name: "test", onLogLine: () => undefined, warn: (line: string) => void (warning = line) };
             const text = await fetchKubeconfig(parseKubeconfigInputs(given), { ...caller, skipWrites: true });
-            return [serverIn(text), /does not name c1\.test.*\n.*tlsServerName/.test(warning) || warning];
+            return [
+                serverIn(text),
+                /does not name c1\.test.*\n.*tlsServerName.*\n.*clusterIdentifier/.test(warning) || warning,
+            ];
         };
         assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);
         assert.deepEqual(await ask("c1.test", { tlsServerName: "kubernetes" }), ["https://c1.test:6443", ""]);
@@ -130,13 +133,8 @@ describe("a kubeconfig of a cluster", () => {
             assert.equal(warnings.length, 1);
             assert.match(
                 warnings[0] ?? "",
-                /^test: .*10\.71\.0\.8.*\n.*10\.71\.0\.12.*`failover`.*\n.*`clusterIdentifier`/,
+                /^test: .*10\.71\.0\.8.*\n.*\n.*`clusterIdentifier`.*`pulumi up` of its own.*\n.*`failover`/,
             );
-        });
-
-        it("points at the first usable controller with failover", async () => {
-            const { server, warnings } = await ask({ failover: true });
-            assert.deepEqual([server, warnings], ["https://10.71.0.12:6443", []]);
         });
 
         it("keeps an explicit server without a warning", async () => {
