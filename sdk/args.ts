@@ -105,15 +105,10 @@ export interface NodeArgs {
     waitFor?: Input<"ready" | "registered">;
     /**
      * With `live`, a preview also checks the planned change on the host and in the cluster, without writing to them, and fails if
-     * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `offline`, or `live` with `defaults: "v1"`.
+     * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `live`.
      */
     preview?: Input<"offline" | "live">;
-    /**
-     * Selects the recommended defaults. `v1` means `drain.protection: "strict"`, `preview: "live"`, `maxUnavailable: 1`, a
-     * `drain.concurrency` that follows `maxUnavailable`, a kubeconfig that fails over, and more (docs/inputs.md#defaults). Explicit
-     * inputs win. Setting it changes no node, except that it restarts workers that have not yet loaded a changed worker setting.
-     * Default: that of the control plane whose `cluster` the node takes.
-     */
+    /** Has no effect, and can be deleted. */
     defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
     drain?: Input<DrainArgs>;

@@ -34,7 +34,7 @@ interface LoginArgs {
     /**
      * Number of times to retry a failed connection attempt; -1 retries until `timeouts.connect` expires. With -1 and no `password`,
      * a rejected key is retried too at first contact, because a new machine may not have installed it yet. Default: 10, but -1
-     * while a node is created on a machine from the `machine` callback, or with `defaults: "v1"` unless `adopt` is "required".
+     * while a node is created, unless `adopt` is "required" and the machine is not from the `machine` callback.
      */
     dialErrorLimit?: Input<number>;
     /** Timeout of one connection attempt in seconds; 0 allows up to 120. Default: 15. */

@@ -60,10 +60,8 @@ export interface NodeResult {
     readonly startupTaints: Output<readonly string[] | undefined>;
     /** What a join waits for; undefined means `ready`. */
     readonly waitFor: Output<"ready" | "registered" | undefined>;
-    /** The `preview` input; undefined means `offline`. */
+    /** The `preview` input; undefined means `live`. */
     readonly preview: Output<"offline" | "live" | undefined>;
-    /** The `defaults` input. */
-    readonly defaults?: Output<"v1" | undefined>;
     /** The `upgrade` input; undefined means `never`. */
     readonly upgrade: Output<"never" | "in-place" | undefined>;
     /** The `drain` input, with defaults applied. */

@@ -1,7 +1,7 @@
 /**
  * If a run removes several nodes, a pod that is evicted from the first could land on the second and be evicted again.
- * A `PreferNoSchedule` taint on the departing Nodes sends it to a Node that stays, if one has room. With
- * `defaults: "v1"`, the same goes for the Nodes that still await their upgrade or maintenance.
+ * A `PreferNoSchedule` taint on the departing Nodes sends it to a Node that stays, if one has room.
+ * The same goes for the Nodes that still await their upgrade or maintenance.
  */
 import { Deadline } from "../basics/deadline";
 import { Queue } from "../basics/queue";

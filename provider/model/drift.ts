@@ -34,7 +34,7 @@ export type ValueFinding = Finding<"field" | "cluster-field" | "flag" | "variabl
 type InputFinding =
     | ValueFinding
     | { readonly kind: "environment" }
-    | Finding<"unapplied-input" | "settings-to-load">
+    | Finding<"unapplied-input" | "settings-to-load" | "settings-unloaded">
     | Finding<"taint" | "label-missing" | "label-undeclared", "node">
     | Finding<"label", "node" | "actual" | "desired">
     | Finding<"stale-api-server", "reason">;

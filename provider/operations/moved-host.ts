@@ -1,5 +1,5 @@
 /**
- * A machine can get a new address, as an EC2 instance does after a stop and start. With "v1", a changed `host` replaces
+ * A machine can get a new address, as an EC2 instance does after a stop and start. A changed `host` replaces
  * the node only if it does not prove to be the node's machine (safety.md 4).
  */
 import { bestEffort } from "../basics/best-effort";

@@ -62,6 +62,8 @@ export interface Operation {
     readonly previousFiles?: NodeInputs["files"] | undefined;
     /** The node's `diff` has announced no restart of k0s (safety.md 42). */
     readonly keepsRunning?: boolean;
+    /** Set for an update, which no waiver lets continue after its drain has timed out. */
+    readonly requiresCompleteDrain?: true;
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** Shared by the run's drains in this cluster. */

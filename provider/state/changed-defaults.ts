@@ -1,3 +1,4 @@
+import { hasPoolConcurrency } from "../model/options/defaults";
 import { type RawObject, isObject } from "../model/raw-object";
 import { parseOwner } from "../model/program/owner";
 
@@ -6,17 +7,22 @@ import { parseOwner } from "../model/program/owner";
  * from an explicit value, so without this table a package upgrade would update every node. Add an entry whenever a
  * default changes; the tests of recorded states (test/scenes/states) reveal a missing one.
  */
-const CHANGED_DEFAULTS = [
+const CHANGED_DEFAULTS: readonly ChangedDefault[] = [
     // Release 0.1.0 had a shorter API timeout.
-    { input: "timeouts", field: "api", oldDefaults: [180] as readonly unknown[], currentDefault: 600 },
+    { input: "timeouts", field: "api", oldDefault: 180, isDefault: (value) => value === 600 },
     // Release 0.1.0 did not check the clock skew.
-    {
-        input: "preflight",
-        field: "maxClockSkew",
-        oldDefaults: [undefined] as readonly unknown[],
-        currentDefault: 30,
-    },
-] as const;
+    { input: "preflight", field: "maxClockSkew", oldDefault: undefined, isDefault: (value) => value === 30 },
+    // Releases up to 0.15.0 drained one node at a time, whatever `maxUnavailable` was.
+    { input: "drain", field: "concurrency", oldDefault: 1, isDefault: (_, inputs) => hasPoolConcurrency(inputs) },
+];
+
+interface ChangedDefault {
+    readonly input: string;
+    readonly field: string;
+    readonly oldDefault: unknown;
+    /** Whether the program's value is the current default. */
+    readonly isDefault: (value: unknown, programInputs: RawObject) => boolean;
+}
 
 /**
  * Replaces an old default in the stored inputs with the current default, if the program has the current one. As a side
@@ -24,12 +30,12 @@ const CHANGED_DEFAULTS = [
  */
 export function withCurrentDefaults(storedInputs: RawObject, programInputs: RawObject): RawObject {
     let inputs = storedInputs;
-    for (const { input, field, oldDefaults, currentDefault } of CHANGED_DEFAULTS) {
+    for (const { input, field, oldDefault, isDefault } of CHANGED_DEFAULTS) {
         const stored = inputs[input];
         const desired = programInputs[input];
         if (!isObject(stored) || !isObject(desired)) continue;
-        const isChangeOfDefault = desired[field] === currentDefault && oldDefaults.includes(stored[field]);
-        if (isChangeOfDefault) inputs = { ...inputs, [input]: { ...stored, [field]: currentDefault } };
+        const isChangeOfDefault = stored[field] === oldDefault && isDefault(desired[field], programInputs);
+        if (isChangeOfDefault) inputs = { ...inputs, [input]: { ...stored, [field]: desired[field] } };
     }
     return inputs;
 }

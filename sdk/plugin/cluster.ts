@@ -36,7 +36,7 @@ interface WorkerPoolArgs extends Omit<MkeWorkerPoolArgs, "hosts" | "machine" | "
     hosts: Readonly<Record<string, WorkerArgs>>;
 }
 
-/** A control plane and its worker pools. `defaults`, `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
+/** A control plane and its worker pools. `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
 export interface ClusterComponentArgs extends Pick<NodeArgs, "defaults" | "connection" | "k0s" | "upgrade"> {
     /** The controllers. */
     controlPlane: ControlPlaneArgs;

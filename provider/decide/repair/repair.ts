@@ -27,7 +27,7 @@ import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { processDrift } from "../host/processes";
 import { ghostDrift } from "../inventory/ghosts";
-import { explainRetiredServer, listSettingsToLoad } from "../settings/workers";
+import { explainRetiredServer, listSettingsToLoad, listUnloadedSettings, selectOwnSettings } from "../settings/workers";
 import type { VerdictReport } from "../etcd/etcd-verdict";
 import { isOtherMachine, ownershipMarkerOf } from "../identity/identity";
 import { refuseMovedController } from "../etcd/moved-controller";
@@ -164,8 +164,12 @@ function planValueRepair({ values }: RepairSituation, scenario: Scenario): Repai
 /** Finds the controllers' settings that this node has yet to load. */
 function planPendingSettings(situation: RepairSituation): Repair {
     const { host, cluster, nodeName } = situation;
-    const names = listSettingsToLoad(findNodeOfHost(host, cluster, nodeName), situation, k0sUnitOf(host)?.args ?? []);
-    if (names.length === 0 || situation.keepsRunning === true) return NO_REPAIR;
+    const [node, flags] = [findNodeOfHost(host, cluster, nodeName), k0sUnitOf(host)?.args ?? []];
+    const names = listSettingsToLoad(node, situation, flags);
+    if (names.length === 0 || situation.keepsRunning === true) {
+        const unloaded = selectOwnSettings(listUnloadedSettings(node), situation, flags);
+        return reportOnly(unloaded.length === 0 ? [] : [{ kind: "settings-unloaded", subject: shortList(unloaded) }]);
+    }
     const drift: Drift[] = [{ kind: "settings-to-load", subject: shortList(names) }];
     return { ...NO_REPAIR, drift, action: "adopt", loadsSettings: true };
 }

@@ -6,7 +6,7 @@ export interface DrainMemory {
     readonly softTaints: Map<string, boolean>;
     /** The Nodes whose drain this run has begun. */
     readonly cordonedNames: Set<string>;
-    /** The drains that are running under `defaults: "v1"`, by the name of their Node. */
+    /** The drains that are running, by the name of their Node. */
     readonly runningDrains: Map<string, readonly DrainShare[]>;
     /** The IDs of the drains whose pull pods are in use. */
     readonly runningPulls: Set<string>;

@@ -42,6 +42,11 @@ export function nodeResourceType(kind: NodeKind): string {
     return `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
 }
 
+export function isNodeUrn(urn: string): boolean {
+    const type = urn.split("::")[2]?.split("$").at(-1);
+    return type === nodeResourceType("controller") || type === nodeResourceType("worker");
+}
+
 /** The Pulumi URN of the node resource with this owner. */
 export function buildNodeUrn(owner: string, kind: NodeKind): string {
     return buildResourceUrn(owner, nodeResourceType(kind));

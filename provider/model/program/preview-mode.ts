@@ -17,7 +17,7 @@ export function isLivePreviewEnabled(inputs: readonly PreviewInput[]): boolean {
 }
 
 /** Unlike `isLivePreviewEnabled`, it does not validate the variable, so it never throws. */
-export function previewsLive({ preview }: PreviewInput): boolean {
+export function previewsLive({ preview = "live" }: PreviewInput): boolean {
     const mode = process.env[PREVIEW_MODE_ENV_VAR] ?? "";
     return (mode === "" ? preview : mode) === "live";
 }

@@ -8,6 +8,7 @@ import { stackOfOwner, buildUrn } from "../../model/program/owner";
 import type { RawObject } from "../../model/raw-object";
 import type { StackState, StoredResource, UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
+import { migrateStackState } from "../../state/migrations";
 
 const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();
 
@@ -39,13 +40,13 @@ async function exportOwnStack(run: Run, owner: string): Promise<StackState | Unr
 async function exportOrWarn(run: Run, owner: string): Promise<StackState | UnreadableState> {
     const state = await exportOwnStack(run, owner);
     if (state === undefined) return { unreadable: "Pulumi did not start this process" };
-    if ("unreadable" in state)
-        stackLog(owner, "pulumi-mke").warn(
-            formatMessage({
-                what: "the stack's state cannot be read, so this run may overlook nodes that the program does not declare",
-                evidence: state.unreadable,
-            }),
-        );
+    if (!("unreadable" in state)) return migrateStackState(state);
+    stackLog(owner, "pulumi-mke").warn(
+        formatMessage({
+            what: "the stack's state cannot be read, so this run may overlook nodes that the program does not declare",
+            evidence: state.unreadable,
+        }),
+    );
     return state;
 }
 

@@ -23,7 +23,11 @@ async function restartAll(run: Run, workers: readonly NodeOutputs[]): Promise<vo
     );
     if (blocked.length < workers.length) return restartAll(run, blocked);
     const cutOff = blocked.find((worker) =>
-        isBehind({ ...worker, workerSettings: undefined }, run.outputs.controllers.revisionOf(worker.clusterId)),
+        isBehind(
+            { ...worker, workerSettings: undefined },
+            run.outputs.controllers.revisionOf(worker.clusterId),
+            "urgent",
+        ),
     );
     if (cutOff !== undefined) throw deferredError(cutOff, cutOff.nodeName);
 }

@@ -28,7 +28,7 @@ export function revisionAfterUpdate(
         return olds.workerSettings;
     }
     const isDeferred = hasDrift(outs.drift, "update-deferred", "maintenance-pending") || needsUpgrade(outs, newInputs);
-    if (isDeferred && isBehind(olds, revision)) throw deferredError(olds, olds.nodeName);
+    if (isDeferred && isBehind(olds, revision, "urgent")) throw deferredError(olds, olds.nodeName);
     return isDeferred || outs.status === "unreachable" ? olds.workerSettings : revision;
 }
 
@@ -41,7 +41,8 @@ export function requireControllersDone(
     { run, olds }: UpdateRequest,
     revision: WorkerSettingsRevision | undefined,
 ): void {
-    if (isBehind(olds, revision)) requireNoDeferredCutOff(run.outputs.controllers.listInCluster(olds.clusterId), olds);
+    if (isBehind(olds, revision, "urgent"))
+        requireNoDeferredCutOff(run.outputs.controllers.listInCluster(olds.clusterId), olds);
 }
 
 /** A join token stands for its instances here, and passes no `worker`. */

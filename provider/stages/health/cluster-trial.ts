@@ -142,8 +142,7 @@ export const beginClusterTrial = stage(
                 log.warn(
                     formatMessage({
                         what: "DNS lookups are not checked",
-                        evidence:
-                            'That needs SSH access to a Ready Node, and `k0sConfig` or `defaults: "v1"` on its control plane.',
+                        evidence: "That needs SSH access to a Ready Node.",
                     }),
                 );
             if (unchecked.length > 0)

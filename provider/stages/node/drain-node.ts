@@ -66,7 +66,7 @@ export interface DrainConditions extends DrainScope {
 
 /**
  * Evicts the same pods as `kubectl drain --force --ignore-daemonsets --delete-emptydir-data`, and respects disruption
- * budgets (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only
+ * budgets (observed.md 13). `withDrainPolicy` decides whether a timeout stops the removal. The drain continues only
  * while the operation holds both its lock and its drain slot.
  */
 export const drainNode = loggedStage(DRAIN_STAGE, ({ drain }) => drain.timeout, evictAll);

@@ -40,7 +40,6 @@ export const waitForVolumeDetach = stage(
             return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
         };
         const advice = `Check \`kubectl get volumeattachments\` and the CSI driver's logs, or ${timeoutAdvice(operation)}.`;
-        // The `drain.onFailure` input decides whether a timeout is an error or a warning.
         return withDrainPolicy(operation, { stage: STAGE, deadline, maxInterval: 5000, advice, poll });
     },
 );
