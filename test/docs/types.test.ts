@@ -125,7 +125,7 @@ function typeNodeOf(property: ts.Symbol | undefined): ts.TypeNode | undefined {
     if (node === undefined || node.getSourceFile().fileName.includes("node_modules")) return undefined;
     if (ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier) return undefined;
     // An input that has no effect still compiles, but the manual omits it.
-    if (ts.getJSDocDeprecatedTag(node) !== undefined) return undefined;
+    if (node.getFullText().includes("Has no effect, and can be deleted.")) return undefined;
     const isField = ts.isPropertySignature(node) || ts.isPropertyDeclaration(node) || ts.isGetAccessor(node);
     return isField ? node.type : undefined;
 }
