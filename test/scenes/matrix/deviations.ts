@@ -75,6 +75,13 @@ export const DEVIATIONS: readonly Deviation[] = [
         effect: { adds: ["folders"], always: true },
     },
     {
+        cells: "remove a worker, 2, 3",
+        fits: (cell) => removes(cell) && cell.kind === "worker" && ["2", "3"].includes(cell.row),
+        what: "labels the cordoned Node as excluded from load balancers",
+        reason: "a cordon does not stop a Service's load balancer from using it",
+        effect: { adds: ["exclude"], always: true },
+    },
+    {
         cells: "remove a controller, all that act",
         fits: removesController(),
         what: "deletes its ControlNode and Lease",

@@ -14,6 +14,7 @@ export type Write =
     | "restart"
     | "pod-network"
     | "drain" // cordon and evictions
+    | "exclude" // the label that takes a worker out of load balancers, and our annotation for it
     | "note-removed" // our annotation on kube-system
     | "note-leave" // our annotations on an EtcdMember, before the leave
     | "move-leader"
@@ -50,11 +51,14 @@ export function writeOf({ name, target }: MatrixWorld, { kind, detail, host, val
 
 const HELPER_PROGRAMS: Readonly<Record<string, Write>> = { "token-create": "join", "token-invalidate": "join" };
 
+const BALANCER_EXCLUSION = /(exclude-from-external-load-balancers|pulumi-mke\/excluded-from-balancers)":"true"/;
+
 const API_WRITES: readonly (readonly [request: (name: string) => RegExp, write: Write, body?: RegExp])[] = [
     [() => /^\w+ \S+\/namespaces\/kube-system\/leases(\/pulumi-mke-\S+)?$/, "lock"],
     [() => /^PATCH \S+\/namespaces\/kube-system$/, "note-removed", /"pulumi-mke\/removed-controllers"/],
     [() => /^POST \S+\/eviction$/, "drain"],
     [(name) => new RegExp(`^PATCH \\S+/nodes/${name}$`), "drain", /"unschedulable":true|pulumi-mke\/cordoned/],
+    [(name) => new RegExp(`^PATCH \\S+/nodes/${name}$`), "exclude", BALANCER_EXCLUSION],
     [(name) => new RegExp(`^PATCH \\S+/nodes/${name}$`), "own", /^\{"metadata":/],
     [(name) => new RegExp(`^DELETE \\S+/nodes/${name}$`), "delete-node"],
     [(name) => new RegExp(`^PATCH \\S+/etcdmembers/${name}$`), "leave", /"leave":true/],

@@ -23,7 +23,7 @@ export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs,
  */
 export interface SceneProgram {
     /**
-     * Declares a plain resource for each host in place of the components, with `defaults: "v1"`, no `dependsOn`, and
+     * Declares a plain resource for each host in place of the components, with no `dependsOn`, and with
      * `cluster.controllers` from `cp`. A resource has its host's name; `"c3=c4"` is the resource c3 on the host c4.
      * With `"by position"`, a resource is named as in a component, so another host in its position changes its `host`.
      */
@@ -112,7 +112,6 @@ function declarePlainNodes(sim: Simulation, program: SceneProgram, shared: Share
     const controllers = namesIn(cp).map((name) => sim.getHost(name).address);
     const cluster = { controllers, ...plane?.cluster };
     const argsOf = <Inputs>(host: string, inputs: Inputs) => ({
-        defaults: "v1" as const,
         ...shared,
         ...inputs,
         cluster,
