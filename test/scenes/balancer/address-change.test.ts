@@ -14,12 +14,7 @@ const LEFT_BEHIND = /workers that no stack manages cannot follow .*\s+i1 will lo
 
 /** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
 async function previewUnknownAddress({ sim, stack }: Scene, edit: object = {}): Promise<string> {
-    const { program, dependencies } = await registerProgram(
-        sim,
-        stack,
-        { ...start, plane: { defaults: "v1" } },
-        "preview",
-    );
+    const { program, dependencies } = await registerProgram(sim, stack, start, "preview");
     const inputs = { ...program.get("cp-n1"), ...edit, k0sConfig: { spec: { api: { externalAddress: UNKNOWN } } } };
     const outcomes = await stack.preview(new Map(program).set("cp-n1", inputs), {
         dependencies,
@@ -30,8 +25,8 @@ async function previewUnknownAddress({ sim, stack }: Scene, edit: object = {}): 
 
 describeScenes("a new external address with unmanaged workers", __filename, [
     {
-        title: 'is refused by the preview and by up under "v1", and the advice keeps the workers running',
-        start: { ...start, plane: { defaults: "v1" } },
+        title: "is refused by the preview and by up, and the advice keeps the workers running",
+        start,
         async play(scene) {
             for (const name of ["i1", "gone"]) launchUnmanaged(scene.sim, name, 1);
             await scene.wait(30);
@@ -55,7 +50,7 @@ describeScenes("a new external address with unmanaged workers", __filename, [
     },
     {
         title: "only causes a warning if the state shows that the stack cannot delete the old balancer",
-        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }) },
+        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }) },
         async play(scene) {
             launchUnmanaged(scene.sim, "i1", 1);
             await scene.wait(30);
@@ -69,19 +64,8 @@ describeScenes("a new external address with unmanaged workers", __filename, [
         },
     },
     {
-        title: 'only causes a warning without "v1"',
-        start,
-        async play(scene) {
-            launchUnmanaged(scene.sim, "i1", 1);
-            await scene.wait(30);
-            addSecondBalancer(scene);
-            await scene.up(NEW_BALANCER);
-            assert.match(scene.warnings, LEFT_BEHIND);
-        },
-    },
-    {
         title: "can be reverted until the join token has the new address",
-        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }) },
+        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }) },
         async play(scene) {
             const env = { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" };
             launchUnmanaged(scene.sim, "i1", 1);
@@ -96,11 +80,11 @@ describeScenes("a new external address with unmanaged workers", __filename, [
         },
     },
     {
-        title: 'is reverted in one run after a kill under "v1"',
+        title: "is reverted in one run after a kill",
         start: {
             ...start,
             cp: "c1 c2 c3",
-            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }),
+            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }),
         },
         async play(scene) {
             launchUnmanaged(scene.sim, "i1", 1);

@@ -186,7 +186,7 @@ const pinnedAddress: SceneCase[] = [
     },
     {
         title: "is destroyed although a DaemonSet uses its address",
-        start: { ...START, plain: false, all: { defaults: "v1" }, plane: { onDestroy: "reset" } },
+        start: { ...START, plain: false, plane: { onDestroy: "reset" } },
         async play(scene) {
             pointCni(scene, C1);
             assert.equal(await scene.destroy(), "");

@@ -71,7 +71,7 @@ describeScenes("hooks.leaveBalancer", __filename, [
     },
     {
         title: "runs during the drain, and is undone on every controller if that drain fails",
-        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10, onFailure: "fail" } } },
+        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10 } } },
         async play(scene) {
             const waves = watchWaves(scene);
             scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
@@ -86,7 +86,7 @@ describeScenes("hooks.leaveBalancer", __filename, [
     },
     {
         title: "stops its rollback if the lock is lost between a failed drain and the hook's end",
-        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10, onFailure: "fail" } } },
+        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10 } } },
         async play(scene) {
             const { world, cluster } = scene.sim;
             const breakLock = () =>
@@ -152,8 +152,6 @@ describeScenes("hooks.leaveBalancer", __filename, [
     {
         title: "puts a replaced and a dropped controller back in the plain revert of a killed run",
         start: { ...start, cp: "c1 c2" },
-        // Without `defaults: "v1"`, Pulumi does not visit the unchanged c2.
-        remainingDrift: /^c2: an earlier operation on this node \(remove\) was interrupted$/,
         async play(scene) {
             scene.once(ran(STOPPING), scene.kill);
             await scene.tryUp({ cp: "c3" });
@@ -212,7 +210,6 @@ describeScenes("hooks.leaveBalancer", __filename, [
             await scene.up({ plane: { restartTriggers: [1] } });
             await assertServed(scene, "c1 c2 c3");
             const plane = {
-                defaults: "v1",
                 hooks: { beforeStop: hooks.leaveBalancer, afterStart: hooks.afterStart },
             } as const;
             await scene.up({ plane });

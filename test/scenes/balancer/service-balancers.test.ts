@@ -6,7 +6,7 @@ import type { SceneProgram } from "../../world/engine/scene-program";
 import { editNode } from "../../world/engine/undeclared";
 import { RESOURCES } from "../../world/sim";
 
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const REPLACE = { pools: { pool: "w3 w4" } };
 const IP_TARGETS = { "service.beta.kubernetes.io/aws-load-balancer-nlb-target-type": "ip" };
 
@@ -80,14 +80,6 @@ describeScenes("the load balancer of a Service", __filename, [
             addService(scene, "no-node-port", { spec: { ports: [{ port: 443 }] } });
             addService(scene, "node-port", { spec: { type: "NodePort" } });
             addService(scene, "pending", { ingress: [] });
-            assert.deepEqual(await minutesAtCordons(scene, REPLACE), [0, 0]);
-        },
-    },
-    {
-        title: 'delays nothing without "v1"',
-        start: { ...start, all: {} },
-        async play(scene) {
-            addService(scene, "ingress");
             assert.deepEqual(await minutesAtCordons(scene, REPLACE), [0, 0]);
         },
     },

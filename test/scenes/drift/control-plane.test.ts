@@ -5,7 +5,7 @@ import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { advisedOverride, describeScenes, overrideInDrift } from "../../world/engine/describe-scenes";
 import { addUnmanagedController } from "./manual-edits";
 
-const THREE = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { defaults: "v1" } } as const;
+const THREE = { cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const MEMBERS = ["c1", "c2", "c3"];
 
 async function refreshedDrift(scene: Scene): Promise<string> {

@@ -9,7 +9,7 @@ import { NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgra
 type Edit = Partial<SceneProgram>;
 
 const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
-const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { preview: "live" } } as const;
+const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const LABEL = { labels: { team: "a" } };
 const RESTART = { plane: { restartTriggers: ["again"] } };
 const SETTING = {
@@ -90,7 +90,7 @@ describeScenes("a commit beside a wiped node", __filename, [
         },
     },
     {
-        title: "needs a refresh to join a controller without v1, if the wiped controller is not edited",
+        title: "needs a refresh to join a controller, if the wiped controller is not edited",
         start: COMPONENTS,
         async play(scene) {
             await wipe(scene, "c2");

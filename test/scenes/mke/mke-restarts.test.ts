@@ -29,7 +29,7 @@ describeScenes("MKE's workloads restart once, as the preview says", __filename, 
     { title: "when two controllers join", start: START, play: (scene) => assertOneRestart(scene, "c1 c2 c3 c4 c5", 5) },
     {
         title: "when all controllers of a component are replaced @long",
-        start: { ...START, plain: false, all: { defaults: "v1" } },
+        start: { ...START, plain: false },
         play: (scene) => assertOneRestart(scene, "c4 c5 c6", 3),
     },
     {

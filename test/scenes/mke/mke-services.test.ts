@@ -5,7 +5,7 @@ import type { Scene, SceneStart } from "../../world/engine/scene";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const ONE: SceneStart = { cp: "c1", role: "controller+worker", all: { defaults: "v1" }, pools: { pool: "w1" } };
+const ONE: SceneStart = { cp: "c1", role: "controller+worker", pools: { pool: "w1" } };
 const THREE: SceneStart = { ...ONE, cp: "c1 c2 c3" };
 const GPU = { labels: { disk: "ssd", rack: "a" }, taints: ["gpu=yes:NoSchedule"] };
 const withW2 = (inputs: object) => ({ pools: { pool: "w1 w2" }, per: { w2: inputs } });

@@ -11,7 +11,7 @@ type Edit = Partial<SceneProgram>;
 type Options = Parameters<Scene["preview"]>[1];
 
 const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" } } as const;
-const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" } } as const;
 const SHRINK = { cp: "c1 c2" };
 const blocked = (step: string, cause: string): RegExp => new RegExp(`the ${step} is blocked(?:, .*)?: ${cause}`);
 

@@ -6,7 +6,7 @@ import { registerProgram, type SceneProgram } from "../../world/engine/scene-pro
 
 const limited = (cp: string, minControllers: number) => ({ cp, plane: { cluster: { minControllers } } });
 const PLAIN: SceneStart = { plain: true, ...limited("c1 c2 c3", 3) };
-const COMPONENT: SceneStart = { ...PLAIN, plain: false, all: { defaults: "v1" } };
+const COMPONENT: SceneStart = { ...PLAIN, plain: false };
 const REFUSED = /the removal of \S+ would be refused: .*fewer than cluster\.minControllers/;
 const unknownHosts = (...names: string[]) => ({
     unknownInputs: Object.fromEntries(names.map((name) => [name, ["host"]])),

@@ -32,7 +32,7 @@ describeScenes("the live preview of a delete", __filename, [
     },
     ...[true, false].map((plain) => ({
         title: `fails for the only labelled ${plain ? "plain worker" : "worker of a pool"}, unless the run labels another`,
-        start: { ...ONE, plain, all: { defaults: "v1" as const }, pools: { pool: "w1 w2 w3" } },
+        start: { ...ONE, plain, pools: { pool: "w1 w2 w3" } },
         async play(scene: Scene) {
             await scene.up({ per: { w1: SSD } });
             scene.apps.add({ name: "web", replicas: 1, on: ["w1"], nodeSelector: SSD.labels });

@@ -108,11 +108,7 @@ describeScenes("the erasures that a preview shows", __filename, [
                     const cluster = { controllers: hosts.map(({ host }) => host) };
                     for (const { name, host } of hosts)
                         nodes.push(
-                            new MkeControllerNode(
-                                name,
-                                { ...shared, defaults: "v1", cluster, host },
-                                { dependsOn: [...nodes] },
-                            ),
+                            new MkeControllerNode(name, { ...shared, cluster, host }, { dependsOn: [...nodes] }),
                         );
                     return nodes;
                 },

@@ -4,7 +4,7 @@ import { describeScenes } from "../../world/engine/describe-scenes";
 describeScenes("the live preview of a rebuild", __filename, [
     {
         title: "names the volume that went with the old machine",
-        start: { cp: "c1", role: "controller", pools: { pool: "w1" }, all: { defaults: "v1" } },
+        start: { cp: "c1", role: "controller", pools: { pool: "w1" } },
         async play(scene) {
             scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
             scene.sim.getHost("w1").replaceWithBlankMachine();

@@ -4,7 +4,7 @@ import type { SceneProgram } from "../../world/engine/scene-program";
 import { NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const START = { cp: "c1 c2", pools: { pool: "w1" }, all: { defaults: "v1" } } as const;
+const START = { cp: "c1 c2", pools: { pool: "w1" } } as const;
 
 async function previewLog(scene: Scene, edit: Partial<SceneProgram>, mode = "live"): Promise<string> {
     assert.equal(await scene.preview(edit, { env: { PULUMI_MKE_PREVIEW: mode } }), "");

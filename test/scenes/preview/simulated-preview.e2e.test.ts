@@ -20,7 +20,7 @@ describeEngine("the simulated engine's preview", (start) => {
         for (const name of ["w1", "w2"]) sim.addJoinedNode(name, "worker");
         const address = (name: string): string => sim.getHost(name).address;
         const declare = (hosts: Record<string, string>, labels = {}): CustomResource[] => {
-            const shared = { defaults: "v1", connection: sim.connectionArgs("c1") } as const;
+            const shared = { connection: sim.connectionArgs("c1") } as const;
             const plane = new MkeControlPlane("cp", { ...shared, hosts: { a: address("c1") }, labels });
             const pool = new MkeWorkerPool("pool", { ...shared, cluster: plane.cluster, hosts });
             return [plane, pool].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));

@@ -28,7 +28,7 @@ function restarted({ sim }: Scene): unknown[] {
 
 const LAYOUTS = [
     { title: "plain nodes", start: START, names: ["c1", "w1"] },
-    { title: "components", start: { ...START, plain: false, all: { defaults: "v1" } }, names: ["cp-n1", "pool-n1"] },
+    { title: "components", start: { ...START, plain: false }, names: ["cp-n1", "pool-n1"] },
 ] as const;
 
 const unknownConfig = LAYOUTS.map(({ title, start, names }): SceneCase => ({
@@ -55,15 +55,6 @@ describeScenes("a preview with unknown inputs", __filename, [
                 assert.deepEqual(await announced(scene, {}, { c1: [`k0sConfig.${section}`] }), ["c1", "w1"], section);
             for (const section of ["spec.api.sans", "spec.extensions", "spec.network.kubeProxy"])
                 assert.deepEqual(await announced(scene, {}, { c1: [`k0sConfig.${section}`] }), ["c1"], section);
-        },
-    },
-    {
-        title: "without defaults, an unknown section names the workers only if it could cut them off",
-        start: { ...START, plain: false },
-        async play(scene) {
-            const restartsFor = (path: string) => announced(scene, {}, { "cp-n1": [`k0sConfig.spec.${path}`] });
-            assert.deepEqual(await restartsFor("network.nodeLocalLoadBalancing"), ["cp-n1", "pool-n1"]);
-            assert.deepEqual(await restartsFor("images"), ["cp-n1"]);
         },
     },
     {

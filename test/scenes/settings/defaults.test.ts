@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { BALANCER_EXCLUSION_LABEL as LABEL } from "../../../provider/decide/host/names";
-import { isChange } from "../../world/engine/events";
 import { isEviction, ran, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
 const WORKERS = ["w1", "w2", "w3", "w4"];
-const plane = { defaults: "v1" } as const;
-const released = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
-const two = { ...released, plane };
+const two = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const four = { ...two, pools: { pool: WORKERS.join(" ") } };
 const reboot = { args: { pool: { maintenance: { id: "1", reboot: "always" } } } } as const;
 
@@ -19,32 +16,29 @@ function assertUnmarked(scene: Scene): void {
     assert.deepEqual([...workersWith(scene, "-balancers"), ...workersWith(scene, "PreferNoSchedule")], []);
 }
 
-describeScenes('defaults: "v1"', __filename, [
+describeScenes("a program with the default settings", __filename, [
     {
-        title: "changes only the controller's annotation when it is set or removed",
-        start: released,
+        title: "has no step if the retired input `defaults` is added or deleted",
+        start: two,
         async play(scene) {
-            const count = scene.sim.events.filter(isChange).length;
-            await scene.up({ plane });
-            assert.equal(scene.outcomes.length, 3);
-            await scene.up();
-            const changes = scene.sim.events.filter(isChange).slice(count);
-            assert.match(changes.map(({ detail }) => `${detail};`).join(""), /^(PATCH \S+\/etcdmembers\/c1;){2}$/);
+            for (const edit of [{ all: { defaults: "v1" } } as const, {}]) {
+                await scene.up(edit);
+                assert.deepEqual([scene.outcomes, scene.warnings], [[], ""]);
+            }
         },
     },
     {
-        title: "protects a host that the same edit drops from an inheriting pool, unless the pool chooses otherwise",
-        start: released,
+        title: "keeps a dropped worker whose drain times out, unless the same edit turns the protection off",
+        start: two,
         async play(scene) {
             scene.apps.add({ name: "web", replicas: 1, on: ["w2"], budget: { minAvailable: 1 } });
-            const shrink = { plane, pools: { pool: "w1" } };
+            const shrink = { pools: { pool: "w1" } };
             assert.match(
                 await scene.tryUp({ ...shrink, args: { pool: { drain: { timeout: 10 } } } }),
                 /disruption budget/,
             );
             assertUnmarked(scene);
-            await scene.up({ ...shrink, args: { pool: { drain: { timeout: 10, onFailure: "continue" } } } });
-            assert.match(scene.warnings, /switches off the protection/);
+            await scene.up({ ...shrink, args: { pool: { drain: { timeout: 10, protection: "none" } } } });
             assert.deepEqual(scene.erased, ["w2"]);
         },
     },
@@ -135,14 +129,6 @@ describeScenes('defaults: "v1"', __filename, [
         async play(scene) {
             await scene.up(reboot);
             assert.deepEqual([workersWith(scene, LABEL), scene.node("w1")?.metadata.labels?.[LABEL]], [["w1"], ""]);
-        },
-    },
-    {
-        title: "is needed for the label and the taint",
-        start: released,
-        async play(scene) {
-            await scene.up(reboot);
-            assert.doesNotMatch(JSON.stringify(scene.sim.events), /exclude-from|PreferNoSchedule/);
         },
     },
 ]);

@@ -44,7 +44,6 @@ function withKeys(providers: readonly object[], { trigger = providers, path = FI
         {
             files: { [path]: { content: fileWith(providers, resource) } },
             restartTriggers: [`${version}`],
-            preview: "live",
         },
     );
 }

@@ -4,7 +4,7 @@ import { K0S_YAML, withSpec } from "../../world/engine/settings";
 import { readConfig } from "../../world/sim/k0s/node-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const start = { cp: "c1", plane: { defaults: "v1" } } as const;
+const start = { cp: "c1" } as const;
 const withRange = (range: string) => withSpec({ api: { extraArgs: { "service-cluster-ip-range": range } } });
 const WIDER = withRange("10.96.0.0/11");
 

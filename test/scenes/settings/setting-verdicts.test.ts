@@ -64,9 +64,9 @@ describeScenes("the verdict on changed k0s settings", __filename, [
         start: { ...ONE, balancer: "none" as const },
         async play(scene: Scene) {
             new Manifests(scene.sim.cluster);
-            await scene.up(withSpec(base, { installFlags, defaults: "v1" }));
+            await scene.up(withSpec(base, { installFlags }));
             const since = scene.sim.events.length;
-            await scene.up(withSpec({ ...base, ...edit }, { installFlags, defaults: "v1" }));
+            await scene.up(withSpec({ ...base, ...edit }, { installFlags }));
             const starts = scene.sim.events.slice(since).filter((event) => serviceActionOf(event).endsWith("start"));
             assert.equal(starts.map(({ host }) => host).join(" "), expected);
         },

@@ -7,12 +7,12 @@ import { holdersOf, storedDrift, withSpec } from "../../world/engine/settings";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const ONE = { cp: "c1", pools: { pool: "w1 w2" }, plane: { defaults: "v1" } } as const;
-const THREE = { cp: "c1 c2 c3", role: "controller", plane: { defaults: "v1" } } as const;
+const ONE = { cp: "c1", pools: { pool: "w1 w2" } } as const;
+const THREE = { cp: "c1 c2 c3", role: "controller" } as const;
 const ALL = ["c1", "c2", "c3"];
 
 const isRestart: Matcher = (event) => serviceActionOf(event) === "restart";
-const withArgs = (extraArgs: object) => withSpec({ scheduler: { extraArgs } }, { defaults: "v1" });
+const withArgs = (extraArgs: object) => withSpec({ scheduler: { extraArgs } });
 const EDIT = withArgs({ v: "edited" });
 const TYPO_ON_C2 = { ...EDIT, per: { c2: withSpec({ scheduler: { extraArgs: { "no-such-flag": "1" } } }).plane } };
 

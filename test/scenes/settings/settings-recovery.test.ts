@@ -9,12 +9,12 @@ import { patchCoreDns } from "../../world/support/k0s-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
 const DELAY = "sleep 13";
-const ONE = { cp: "c1", plane: { defaults: "v1" } } as const;
+const ONE = { cp: "c1" } as const;
 const THREE = {
     cp: "c1 c2 c3",
     role: "controller",
     pools: { pool: "w1" },
-    plane: { defaults: "v1", hooks: { leaveBalancer: [DELAY], afterStart: ["true"] } },
+    plane: { hooks: { leaveBalancer: [DELAY], afterStart: ["true"] } },
 } as const;
 const BAD_DNS = withSpec(patchCoreDns("Deployment", "broken"));
 

@@ -295,17 +295,15 @@ describeScenes("changed k0s settings", __filename, [
         },
     },
     {
-        title: "a cluster-wide edit in a run that removes a controller is refused with defaults v1, and warns otherwise",
+        title: "a cluster-wide edit in a run that removes a controller is refused, and passes in a run of its own",
         start: THREE,
         async play(scene) {
             const charts = withCharts(helmChart("ingress"));
-            assert.match(
-                await scene.tryUp({ ...withSpec(charts, { defaults: "v1" }), cp: "c1 c2" }),
-                /in separate runs/,
-            );
+            assert.match(await scene.tryUp({ ...withSpec(charts), cp: "c1 c2" }), /in separate runs/);
             assert.deepEqual(holdersOf(scene, "ingress"), []);
+            await scene.up({ cp: "c1 c2" });
             await scene.up({ ...withSpec(charts), cp: "c1 c2" });
-            assert.match(scene.warnings, /without a check or a rollback/);
+            assert.deepEqual(holdersOf(scene, "ingress"), ["c1", "c2"]);
         },
     },
     {
@@ -381,24 +379,10 @@ describeScenes("changed k0s settings", __filename, [
         },
     },
     {
-        title: "a changed worker profile only warns in a program without defaults",
+        title: "the workers that use a changed profile restart",
         start: ONE,
         async play(scene) {
-            assert.equal(await restartsDuring(scene, () => scene.up(withSpec(PROFILE))), "c1");
-            assert.match(
-                scene.warnings,
-                /w1, w2 must load spec.workerProfiles\[default\]\nChange their `restartTriggers`/,
-            );
-            await scene.refresh();
-            assert.deepEqual(storedDrift(scene), []);
-        },
-    },
-    {
-        title: "with the control plane's defaults v1, the workers that use a changed profile restart",
-        start: ONE,
-        async play(scene) {
-            const up = (spec: object) => restartsDuring(scene, () => scene.up(withSpec(spec, { defaults: "v1" })));
-            assert.equal(await up({}), "");
+            const up = (spec: object) => restartsDuring(scene, () => scene.up(withSpec(spec)));
             assert.equal(await up({ workerProfiles: [{ name: "gpu", values: {} }] }), "c1");
             assert.equal(await up(PROFILE), "c1 w1 w2");
         },

@@ -13,7 +13,7 @@ import { editConfig } from "../drift/manual-edits";
 
 const ONE = { cp: "c1", pools: { pool: "w1" }, plain: true } as const;
 const THREE = { ...ONE, cp: "c1 c2 c3" } as const;
-const COMPONENT = { cp: "c1 c2 c3", plane: { defaults: "v1" } } as const;
+const COMPONENT = { cp: "c1 c2 c3" } as const;
 const GIB = 2 ** 30;
 
 const etcdArg = (name: string, value: number) => withSpec({ storage: { etcd: { extraArgs: { [name]: `${value}` } } } });
