@@ -15,7 +15,6 @@ import {
     type Release,
     releaseOf,
     removeBundles,
-    V1,
 } from "../lab/default-cluster";
 import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import {
@@ -69,7 +68,7 @@ export async function minimalCluster(folder: string, { nodeLocal }: { nodeLocal:
         layout,
         boot: (machine) => bootWithImage(machine, image),
         releaseOf: (k0s) => Promise.resolve({ k0s, files: {} }),
-        program: ({ k0s }) => clusterProgram(layout, k0s, V1),
+        program: ({ k0s }) => clusterProgram(layout, k0s),
         k0sConfig: config.toJS(),
         controllerFlags: CONTROLLER_FLAGS,
         podsPerNode: nodeLocal ? 1 : 0,
@@ -84,7 +83,7 @@ export async function defaultCluster(): Promise<BenchCluster> {
         layout: MACHINES,
         boot: addMachine,
         releaseOf,
-        program: (release) => defaultProgram({ ...MACHINES, release, controlPlane: V1, pool: V1 }),
+        program: (release) => defaultProgram({ ...MACHINES, release }),
         k0sConfig: await defaultConfig(),
         controllerFlags: DEFAULT_FLAGS,
         podsPerNode: ["nllb", "kube-proxy", "kube-router", "konnectivity-agent"].length,

@@ -7,7 +7,6 @@ import { randomUUID } from "node:crypto";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { completeInputs } from "../../../provider/inputs/check";
-import { V1 } from "../lab/default-cluster";
 import { clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import { type Machine, labKey, runOn } from "../lab/machines";
 import type { Engine } from "../support/engine";
@@ -33,7 +32,7 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
     const timeShrinkTo = (...remaining: Machine[]) => {
         // The remaining controllers keep their order in the program.
         const [first = survivor, ...rest] = layout.controllers.filter((machine) => remaining.includes(machine));
-        return secondsOf(() => engine.up(clusterProgram({ ...layout, controllers: [first, ...rest] }, k0s, V1)));
+        return secondsOf(() => engine.up(clusterProgram({ ...layout, controllers: [first, ...rest] }, k0s)));
     };
     const threeToTwo = await timeShrinkTo(survivor, leader);
     const twoToOne = await timeShrinkTo(survivor);

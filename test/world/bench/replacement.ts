@@ -7,7 +7,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { waitForStableNodes } from "../lab/checks";
-import { type Release, V1 } from "../lab/default-cluster";
+import type { Release } from "../lab/default-cluster";
 import { binaryIn, type Layout } from "../lab/from-blank";
 import { listEtcdMembers } from "../lab/inspect";
 import {
@@ -93,7 +93,7 @@ function plainProgram({ controllers, workers }: Layout, { k0s }: Release): Pulum
     return async () => {
         const cluster = { controllers: controllers.map(({ address }) => address) };
         const connection = { user: "root", privateKey: await labKey() };
-        const shared = { ...V1, k0s, cluster, connection, preflight: PREFLIGHT };
+        const shared = { k0s, cluster, connection, preflight: PREFLIGHT };
         for (const [index, { address }] of controllers.entries())
             new MkeControllerNode(`controller-${index + 1}`, {
                 ...shared,

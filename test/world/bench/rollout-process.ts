@@ -23,7 +23,7 @@ const K0S_CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true 
 const POOL_INPUTS = {
     restart: { restartTriggers: [1] },
     reboot: { maintenance: { id: "bench", reboot: "always" } },
-    replace: { drain: { deleteLocalData: "recreate" } },
+    replace: { drain: { rules: [{ volumes: "recreate", synced: "ready" }] } },
 } as const;
 
 export type RolloutKind = keyof typeof POOL_INPUTS;

@@ -67,7 +67,6 @@ async function measureBoth(
         engine.up(async () => {
             for (const [name, { address }] of Object.entries(workers))
                 new MkeWorkerNode(name, {
-                    defaults: "v1",
                     host: address,
                     cluster: { controllers: [c1.address] },
                     connection: { user: "root", privateKey: await labKey() },

@@ -52,7 +52,7 @@ export class DemoCluster {
     program({ controllers, workers }: Nodes, drain: DrainArgs = {}): PulumiFn {
         const addressOf = (name: string): string => this.sim.getHost(name).address;
         const cluster = { controllers: controllers.map(addressOf) };
-        const shared = { defaults: "v1", connection: this.sim.connectionArgs("c1"), cluster, drain } as const;
+        const shared = { connection: this.sim.connectionArgs("c1"), cluster, drain };
         return async () => {
             for (const [index, host] of cluster.controllers.entries())
                 new MkeControllerNode(`controller-${index + 1}`, { ...shared, host, role: "controller" });

@@ -9,7 +9,7 @@ import { differences, takeSnapshot } from "./snapshot";
 import { measureTraffic, type RequestLog } from "./traffic";
 
 async function adopt(cluster: DemoCluster, engine: Engine): Promise<void> {
-    printStep('1. pulumi up: adopt c1 to c3 as MkeControllerNode and w1 to w3 as MkeWorkerNode, with defaults: "v1"');
+    printStep("1. pulumi up: adopt c1 to c3 as MkeControllerNode and w1 to w3 as MkeWorkerNode");
     await engine.up(cluster.program(OLD_NODES));
     printResults(await cluster.verify(OLD_NODES));
 }
