@@ -73,6 +73,8 @@ export interface ErrorDetails {
     readonly isHardened?: true;
     /** The SSH server has rejected every credential. */
     readonly isLoginRejected?: true;
+    /** The controllers that a search has tried, if none of them has responded to SSH. */
+    readonly hostsOutOfReach?: readonly string[];
     /** The operation only stopped because another one failed. It reports that in one line, so that the failure stands out. */
     readonly followsFailure?: boolean | undefined;
     /** The cell of docs/node-matrix.md that refuses the operation. It is not printed. */

@@ -232,6 +232,9 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         advice,
         cause: reportedCandidates.find(({ hardenedHostError }) => hardenedHostError)?.hardenedHostError,
         isTransient: mayBeBriefOutage(context, reportedCandidates),
+        ...(reportedCandidates.every(({ condition }) => condition === "unreachable") && {
+            hostsOutOfReach: reportedCandidates.map(({ host }) => host),
+        }),
         // These more specific diagnoses override the advice above.
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),

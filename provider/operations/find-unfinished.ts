@@ -7,7 +7,7 @@ import type { Kube, LeaseObject } from "../adapters/kube";
 import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
-import { reasonOf } from "../basics/errors";
+import { MkeError, reasonOf } from "../basics/errors";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/repair/refuse-repair";
@@ -48,6 +48,7 @@ function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
 
 async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
     const log = rowLog(diagnosticRowOf(olds), "info");
+    const startedAt = performance.now();
     try {
         const inputs = run.storedInputs(olds);
         const node = newNode(run, inputs, olds);
@@ -70,7 +71,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
                 { candidates },
             );
         const { traces, recentLocks } = await readPatiently((kube) => listTraces(kube, olds.owner));
-        const mayBeBusy = recentLocks.length > 0 && run.program.intentOf(olds)?.phase !== "update";
+        const mayBeBusy = recentLocks.length > 0 && isPreview(run, olds);
         if (!mayBeBusy || !(await readPatiently((kube) => isAnyHolderRunning(kube, recentLocks)))) return traces;
         log.line(
             "another update of this stack is running, so this preview may show what that update is changing",
@@ -78,14 +79,22 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
         );
         return "busy";
     } catch (error) {
+        // A preview's other checks then need not wait for the same hosts.
+        if (error instanceof MkeError && isPreview(run, olds))
+            for (const host of error.details.hostsOutOfReach ?? [])
+                run.unresponsiveHosts.markUnresponsive(host, startedAt);
         log.warn(
             formatMessage({
-                what: "not checked for changes that an interrupted run left unfinished",
+                what: "the cluster cannot be read, so it is not checked for changes that an interrupted run left unfinished",
                 evidence: reasonOf(error),
             }),
         );
         return undefined;
     }
+}
+
+function isPreview({ program }: Run, olds: NodeOutputs): boolean {
+    return program.intentOf(olds)?.phase !== "update";
 }
 
 async function listTraces(kube: Kube, owner: string): Promise<{ traces: Traces; recentLocks: LeaseObject[] }> {
@@ -127,6 +136,8 @@ async function refreshNode(
     if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
     const inputs = run.storedInputs(olds);
     if (verdict === "ask-host") {
+        // `readTraces` has just waited for this host, and has warned.
+        if (traces === undefined && isPreview(run, olds) && run.unresponsiveHosts.has(olds.host)) return undefined;
         const probe = probeBriefly(openTarget({ inputs, state: olds }), inputs, PROBE_SECONDS);
         const host = await checkOrWarn(logOf(inputs), "its host for an interrupted operation", probe);
         if (host === undefined || !confirmsInterruption(host, olds, traces)) return undefined;
