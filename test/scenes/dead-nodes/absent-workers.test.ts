@@ -6,7 +6,7 @@ const start = {
     cp: "c1",
     role: "controller",
     pools: { pool: "w1 w2" },
-    all: { defaults: "v1", timeouts: { connect: 5 } },
+    all: { timeouts: { connect: 5 } },
 } as const;
 const maintenance = { id: "a", reboot: "always" } as const;
 const reboot = { args: { pool: { maintenance } } };
@@ -16,7 +16,7 @@ function blockSsh({ sim }: Scene, name: string): void {
     sim.world.disconnect(sim.getHost(name));
 }
 
-describeScenes('an absent worker under "v1"', __filename, [
+describeScenes("an absent worker", __filename, [
     {
         title: "fails the preview and the run that it blocks, until the advice is followed",
         start,

@@ -3,7 +3,7 @@ import { MkeControlPlane, MkeWorkerNode } from "pulumi-mke";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const START = { cp: "c1", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const START = { cp: "c1", pools: { pool: "w1 w2" } } as const;
 const DROP = { pools: { pool: "w1" } };
 const PERMIT = { onUnreachable: "remove-from-cluster" } as const;
 const REFUSAL = /the removal of \S+ would be refused: the host is unreachable/;

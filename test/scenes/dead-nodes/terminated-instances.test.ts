@@ -9,7 +9,7 @@ import { publishRelease } from "../../world/sim/release";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
 const NEXT_VERSION = "v1.37.0+k0s.0";
-const plane = { defaults: "v1", drain: { protection: "strict" }, preview: "live", onDestroy: "reset" } as const;
+const plane = { onDestroy: "reset" } as const;
 const start = { cp: "c1", balancer: "spread", plane, token: {} } as const;
 
 /** Each edit adds to those before it. */

@@ -14,7 +14,7 @@ import { ApiServers } from "../../world/sim/servers/api-server";
 import { type KubeObject, RESOURCES } from "../../world/sim/model/store";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
-const COMPONENTS: SceneStart = { ...PLAIN, plain: false, plane: { defaults: "v1" } };
+const COMPONENTS: SceneStart = { ...PLAIN, plain: false };
 const OFFLINE: SceneStart = { ...PLAIN, all: { preview: "offline" } };
 const NEW_C3 = { cp: "c1 c2 c3=c4" };
 const WITH_C4 = { cp: "c1 c2 c3 c4" };
@@ -355,7 +355,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
     },
     {
         title: "keeps its data and fails the run, until the program declares it again as advised",
-        start: { ...PLAIN, all: { drain: { deleteLocalData: true } } },
+        start: { ...PLAIN, all: { drain: { rules: [{ volumes: "discard" }] } } },
         async play(scene) {
             await killAt(scene, isStarted, WITH_W3);
             scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w3"], volume: "local" });
@@ -538,7 +538,7 @@ describeScenes("a join that Pulumi has not stored", __filename, [
     },
     {
         title: "leaves in a destroy, which can then end the cluster",
-        start: { ...PLAIN, plain: false, plane: { defaults: "v1", onDestroy: "reset" } },
+        start: { ...PLAIN, plain: false, plane: { onDestroy: "reset" } },
         async play(scene) {
             await killAt(scene, isStarted, { cp: "c1 c2 c4" });
             assert.equal(await scene.destroy(), "");

@@ -3,8 +3,8 @@ import { RESOURCES } from "../../world/sim";
 import { isEviction, isReset, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const OFFLINE = { cp: "c1", pools: { pool: "w1 w2" } };
-const LIVE = { ...OFFLINE, plane: { defaults: "v1" } } as const;
+const LIVE = { cp: "c1", pools: { pool: "w1 w2" } };
+const OFFLINE = { ...LIVE, all: { preview: "offline" } } as const;
 
 async function interruptShrink(scene: Scene, interrupt = scene.kill): Promise<void> {
     scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"] });

@@ -4,8 +4,8 @@ import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
-const WORKER = { cp: "c1", pools: { pool: "w1" }, plane: { defaults: "v1" } } as const;
-const CONTROLLERS = { cp: "c1 c2", plane: { defaults: "v1", backup: { skip: true } } } as const;
+const WORKER = { cp: "c1", pools: { pool: "w1" } } as const;
+const CONTROLLERS = { cp: "c1 c2", plane: { backup: { skip: true } } } as const;
 
 const isService =
     (action: string): Matcher =>

@@ -8,7 +8,7 @@ import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { failingPod } from "../rollout/harm";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
-const all = { defaults: "v1", restartTriggers: [1] } as const;
+const all = { restartTriggers: [1] } as const;
 const SMALL = { cp: "c1", pools: { pool: "w1 w2" }, all };
 const isLockRelease: Matcher = ({ detail }) => /^DELETE .*pulumi-mke-(node|control-plane)/.test(detail);
 

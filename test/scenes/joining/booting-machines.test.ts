@@ -111,14 +111,6 @@ describeScenes("a machine that is still booting", __filename, [
         },
     },
     {
-        title: "is not awaited in a program without the defaults",
-        start: { cp: "c1" },
-        async play(scene) {
-            bootSlowly(scene, "w1");
-            assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /dialErrorLimit/);
-        },
-    },
-    {
         title: "from the machine callback has until timeouts.connect to boot, and its state keeps the default limit",
         start: { cp: "c1" },
         async play(scene) {

@@ -87,13 +87,4 @@ describeScenes("a machine whose cloud-init outlasts timeouts.connect", __filenam
             assert.deepEqual(scene.sim.memberNames().sort(), ["c1", "c2", "c4"]);
         },
     },
-    {
-        title: "replaces a healthy node in a program without the defaults",
-        start: { cp: "c1", pools: { pool: "w1" } },
-        async play(scene) {
-            runCloudInit(scene, "w2");
-            await scene.up({ pools: { pool: "w2" } });
-            assert.deepEqual(scene.erased, ["w1"]);
-        },
-    },
 ]);

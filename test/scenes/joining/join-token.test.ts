@@ -10,7 +10,7 @@ import { SimMke } from "../../world/sim/mke";
 import { publishRelease } from "../../world/sim/release";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const WITHOUT_TOKEN = { cp: "c1", role: "controller", balancer: "spread", plane: { defaults: "v1" } } as const;
+const WITHOUT_TOKEN = { cp: "c1", role: "controller", balancer: "spread" } as const;
 const start = { ...WITHOUT_TOKEN, token: {} };
 const ONLY_TOKEN = { targets: ["token"] };
 

@@ -4,7 +4,7 @@ import { isScript, type Matcher } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
 
-const start = { cp: "c1", role: "controller", balancer: "spread", plane: { defaults: "v1" } } as const;
+const start = { cp: "c1", role: "controller", balancer: "spread" } as const;
 const FOREVER = { token: { expiresAfter: false } } as const;
 const ROTATED = { token: { expiresAfter: false, triggers: [1] } } as const;
 const isWriteOf =

@@ -1,4 +1,4 @@
-/** Tests how the provider drains workers: failure policies, concurrency and dead kubelets. */
+/** Tests how the provider drains workers: timeouts, concurrency and dead kubelets. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
@@ -46,8 +46,8 @@ describe("removing a worker", () => {
     const writes = (): string[] => sim.events.filter(({ kind }) => kind === "api-write").map(({ detail }) => detail);
     const indexOfWrite = (pattern: RegExp): number => writes().findIndex((write) => pattern.test(write));
 
-    it("with onFailure 'fail' names the blocking pods and uncordons the Node, and the next run completes the removal", async () => {
-        await addWorkers({ onFailure: "fail", timeout: 20 }, ["w1"]);
+    it("names the blocking pods and uncordons the Node, and the next run completes the removal", async () => {
+        await addWorkers({ timeout: 20 }, ["w1"]);
         sim.addPod("w1", { name: "db", namespace: "shop", blocked: true });
         sim.addPod("w1", { name: "hooked", namespace: "shop", failingWebhook: "guard.example.com" });
         sim.addPod("w1", {
@@ -80,8 +80,8 @@ describe("removing a worker", () => {
         sim.assertInvariants();
     });
 
-    it("with onFailure 'continue' completes although the drain times out", async () => {
-        await addWorkers({ onFailure: "continue", timeout: 1 }, ["w1"]);
+    it('with the protection "none" completes although the drain times out', async () => {
+        await addWorkers({ protection: "none", timeout: 1 }, ["w1"]);
         sim.addPod("w1", { name: "db", blocked: true });
         await remove("w1");
         assert.equal(node("w1"), undefined);
@@ -124,7 +124,7 @@ describe("removing a worker", () => {
     });
 
     it("does not wait for the pods of a dead kubelet", async () => {
-        await addWorkers({ onFailure: "fail" }, ["w1"], {
+        await addWorkers({}, ["w1"], {
             onUnreachable: "remove-from-cluster",
             timeouts: { connect: 5 },
         });
