@@ -130,7 +130,7 @@ if (pulumi === undefined) {
             const { sim, engine, program } = scene;
             const wrong = { ...sim.connectionArgs("w1"), privateKey: newSshKey() };
             await assert.rejects(
-                engine.up(program([], ["w1"], { connection: wrong })),
+                engine.up(program([], ["w1"], { connection: wrong, timeouts: { connect: 5 } })),
                 /10\.77\.0\.13: authentication failed for user root/,
             );
         });
