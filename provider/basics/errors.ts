@@ -3,8 +3,7 @@
  * is the abridged output. The error itself, not the code that catches it, determines whether a retry can help.
  */
 
-import type { Topic } from "./topics";
-import { documentPath } from "./docs-path";
+import { runbookLink, type Topic } from "./topics";
 import { fitSummary, formatMessage } from "./message";
 import { firstLine, printable } from "./text";
 
@@ -64,7 +63,7 @@ export interface ErrorDetails {
     readonly advice?: Advice;
     /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
     readonly timeoutsToRaise?: readonly string[] | undefined;
-    /** The section of `docs/runbook.md` that covers diagnosis and repair. */
+    /** The section of the runbook that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;
     /** Overrides what `isTransient` derives from the error's class. */
@@ -77,7 +76,7 @@ export interface ErrorDetails {
     readonly hostsOutOfReach?: readonly string[];
     /** The operation only stopped because another one failed. It reports that in one line, so that the failure stands out. */
     readonly followsFailure?: boolean | undefined;
-    /** The cell of docs/node-matrix.md that refuses the operation. It is not printed. */
+    /** The cell of node-matrix.md that refuses the operation. It is not printed. */
     readonly matrixCell?: { readonly scenario: number; readonly verdict: string | undefined } | undefined;
 }
 
@@ -130,7 +129,7 @@ export class InputError extends MkeError {
 }
 
 /**
- * A safety rule or the table of allowed node states (docs/node-matrix.md) forbids the next step. The advice states what
+ * A safety rule or the table of allowed node states (node-matrix.md) forbids the next step. The advice states what
  * the operation had already changed, usually nothing.
  */
 export class RefusedError extends MkeError {
@@ -309,7 +308,7 @@ function formatUnbroken(details: ErrorDetails): string {
     const message = formatMessage({
         what: summaryOf(details),
         evidence: abridge(output),
-        advice: [adviceText(advice), topic && `Runbook: ${documentPath("runbook.md")}#${topic}`],
+        advice: [adviceText(advice), topic && runbookLink(topic)],
     });
     return printable(message);
 }

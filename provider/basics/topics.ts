@@ -1,48 +1,59 @@
-/**
- * The anchors in `docs/runbook.md` that errors link to. For a rarer topic, the anchor has only a link to its section in
- * `docs/errors.md`. A test verifies that each exists.
- */
-export const TOPICS = [
+import { documentPath } from "./docs-path";
+
+/** The sections of `docs/runbook.md` that errors link to. A test verifies that each exists. */
+const RUNBOOK_TOPICS = [
+    "member-on-wiped-host",
+    "unhealthy-bystander",
+    "ghost-member",
+    "second-cluster",
+    "quorum",
+    "stranded-workers",
+    "lock-held",
+    "broken-installation",
+    "workloads",
+    "upgrade-failed",
+    "k0s-settings",
+    "lone-controller",
+    "bootstrap-spent",
+    "still-declared",
+] as const;
+
+/** The rarer ones, in `docs/errors.md`. */
+const REFERENCE_TOPICS = [
     "member-without-cr",
     "cr-status-never-written",
     "cr-status-stale",
     "removed-out-of-band",
     "interrupted-removal",
     "leave-in-progress",
-    "member-on-wiped-host",
-    "unhealthy-bystander",
     "foreign-cluster",
     "unknown-state",
-    "ghost-member",
-    "second-cluster",
     "storage",
-    "quorum",
-    "stranded-workers",
-    "lock-held",
     "other-machine",
     "other-owner",
     "wrong-role",
     "name-taken",
-    "broken-installation",
     "system-pods",
-    "workloads",
     "undeclared-settings",
     "version-mismatch",
     "upgrade-refused",
-    "upgrade-failed",
     "maintenance-failed",
     "configuration-files",
-    "k0s-settings",
     "living-node",
-    "lone-controller",
     "renamed-machine",
     "directories",
     "bootstrap-refused",
-    "bootstrap-spent",
-    "still-declared",
     "replacement-refused",
     "other-cluster",
     "abandoned-join",
 ] as const;
 
+export const TOPICS = [...RUNBOOK_TOPICS, ...REFERENCE_TOPICS] as const;
+
 export type Topic = (typeof TOPICS)[number];
+
+/** The last line of a message. */
+export function runbookLink(topic: Topic): string {
+    const page = RUNBOOK_TOPICS.some((other) => other === topic) ? "runbook.md" : "errors.md";
+    return `Runbook: ${documentPath(page)}#${topic}`;
+}

@@ -83,7 +83,7 @@ export interface HostReport {
     readonly machineId?: string;
     /** The etcd member ID, in hexadecimal. */
     readonly memberId?: string;
-    /** The combination of host and Kubernetes state, as numbered in docs/node-matrix.md. */
+    /** The combination of host and Kubernetes state, as numbered in node-matrix.md. */
     readonly scenario?: { readonly number: Scenario; readonly title: string };
     /** The state of the node's etcd membership, if the scenario depends on it. */
     readonly verdict?: Verdict;
@@ -139,7 +139,7 @@ function deriveHostState(nextOperation: DryRunResult, drift: readonly string[]):
 }
 
 /**
- * Locates the host in the decision table (docs/node-matrix.md), even if its operations would be refused. The "scenario"
+ * Locates the host in the decision table (node-matrix.md), even if its operations would be refused. The "scenario"
  * classifies the state of k0s and of the Node. The "verdict" classifies the etcd membership.
  */
 function classifyHost(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { readRunbook } from "../../cli/runbook";
-import { TOPICS } from "../../provider/basics/topics";
+import { runbookLink, type Topic, TOPICS } from "../../provider/basics/topics";
 import { root } from "../world/support/root";
 
 const text = readRunbook();
@@ -50,11 +50,11 @@ describe("the runbook", () => {
         assert.deepEqual([...new Set(links)].sort(), [...TOPICS].sort());
     });
 
-    it("has the anchor that each error prints, with the section or a link to it", () => {
-        const page = readFileSync(join(root, "docs", "runbook.md"), "utf8");
-        const leadsToSection = (topic: string): boolean =>
-            page.includes(`\n## ${topic}\n`) ||
-            page.includes(`\n### ${topic}\n\n[Open the section](errors.md#${topic})`);
+    it("has the section on the page that each error prints", () => {
+        const leadsToSection = (topic: Topic): boolean => {
+            const [, page = ""] = /(docs\/\w+\.md)#/.exec(runbookLink(topic)) ?? [];
+            return readFileSync(join(root, page), "utf8").includes(`\n## ${topic}\n`);
+        };
         assert.deepEqual(
             TOPICS.filter((topic) => !leadsToSection(topic)),
             [],
@@ -62,7 +62,7 @@ describe("the runbook", () => {
     });
 
     it("has no section that no error leads to", () => {
-        const general = ["Index by symptom", "Index by error text", "Before anything else", "In the error reference"];
+        const general = ["Index by symptom", "Index by error text", "Before anything else"];
         assert.deepEqual(headings.filter((heading) => !general.includes(heading)).sort(), [...TOPICS].sort());
     });
 });

@@ -6,7 +6,7 @@
  *
  * The two can disagree. For example, after `etcdctl member remove` for c2, the object of c2 may still report
  * `Joined=True`. A "verdict" names the combination that was found. The decision table in matrix.ts uses the verdict to
- * choose what a join or removal does (docs/node-matrix.md).
+ * choose what a join or removal does (node-matrix.md).
  *
  * The verdict names come from MKE 4's "Node scenarios" document. CR means the custom resource. OOB means out of band:
  * the removal was not requested by pulumi-mke.

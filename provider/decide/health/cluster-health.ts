@@ -254,7 +254,7 @@ function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
 
 /**
  * Advice for the Node of a wiped or deleted machine. Such a Node may remain even after its Pulumi resource has been
- * deleted (docs/node-matrix.md, scenarios 0a and 1).
+ * deleted (node-matrix.md, scenarios 0a and 1).
  */
 function staleNodeAdvice({ name }: NodeObject): string {
     return (

@@ -60,7 +60,7 @@ const INEFFECTIVE_ACTIONS: readonly RepairAction[] = ["nothing", "wait-ready", "
 
 /**
  * If a node is down and its host was renamed, returns a plan that fails with advice for the user. Returns undefined if
- * the planned repair `action` should go ahead. `scenario` classifies the node's state (docs/node-matrix.md). `drift`
+ * the planned repair `action` should go ahead. `scenario` classifies the node's state (node-matrix.md). `drift`
  * describes the problems found so far.
  */
 export function failRepairIfRenamed(

@@ -4,7 +4,7 @@
  *
  * Terms:
  * - The "scenario" classifies the host and its Kubernetes objects. The "verdict" classifies its etcd membership.
- *   Together they select a cell of the decision table in docs/node-matrix.md. A cell gives the steps, or refuses.
+ *   Together they select a cell of the decision table in node-matrix.md. A cell gives the steps, or refuses.
  * - The "token" is a unique ID that the node got when it was created. The marker holds the token and the `owner`, and
  *   annotations on the Node repeat both values.
  * - An operation writes a "record" before its first change, so that a later run can resume it. Records are stored in

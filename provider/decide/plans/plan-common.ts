@@ -72,7 +72,7 @@ function refuseSecondCluster({
 }
 
 /**
- * The two keys by which a plan looks up its action in a decision table, the "matrix" (docs/node-matrix.md):
+ * The two keys by which a plan looks up its action in a decision table, the "matrix" (node-matrix.md):
  * - The "scenario" is a numbered state of k0s on the host and of its Node.
  * - The "verdict" is a named state of a controller's etcd membership, such as `VerdictHealthy`.
  *

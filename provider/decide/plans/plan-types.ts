@@ -1,7 +1,7 @@
 /**
  * Types for planning how to add or remove a node. A planner takes a "situation" (everything that is known about the
  * node and its cluster) and returns a "plan" (the steps to run). Most steps come from the decision table in
- * docs/node-matrix.md.
+ * node-matrix.md.
  */
 import type { ClusterFacts, ControlNodeObject, EtcdMemberObject, Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -73,7 +73,7 @@ export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | 
 
 interface PlanBase {
     /**
-     * The host's state, as numbered in the decision table (docs/node-matrix.md). Undefined if the host is unreachable
+     * The host's state, as numbered in the decision table (node-matrix.md). Undefined if the host is unreachable
      * or is a different machine.
      */
     readonly scenario: Scenario | undefined;

@@ -5,7 +5,7 @@
  * - The "scenario" is a number that classifies the host's state.
  * - The "verdict" classifies the node's etcd membership. `verdict.member` is the entry in etcd's member list, and
  *   `verdict.object` is k0s's EtcdMember custom resource. Either can exist without the other.
- * - Scenario and verdict select a "cell" of the decision table in docs/node-matrix.md. A cell lists steps or refuses.
+ * - Scenario and verdict select a "cell" of the decision table in node-matrix.md. A cell lists steps or refuses.
  * - A "record" is what an operation saves before its first change, so that a later run can finish or undo the work.
  * - An "outline" is a draft plan that has not yet passed all safety checks.
  *

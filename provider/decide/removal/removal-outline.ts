@@ -29,7 +29,7 @@ import { formerMachineOf } from "../../model/membership/node-identity";
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
     readonly steps: RemoveSteps;
-    /** The node's observed state, classified as one of the numbered scenarios of docs/node-matrix.md. */
+    /** The node's observed state, classified as one of the numbered scenarios of node-matrix.md. */
     readonly classification: NodeClassification | undefined;
     /** The node's etcd membership: `member` is its entry in etcd, and `object` is its k0s EtcdMember resource. */
     readonly verdict: VerdictReport | undefined;

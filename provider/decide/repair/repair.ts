@@ -3,7 +3,7 @@
  * example, if someone has stopped k0s on w1, the drift is "k0sworker is not running" and the action is `start`.
  *
  * The action comes from a decision table (tables/repair-table.ts), which is indexed by two classifications:
- * - The "scenario" is the state of the host, numbered 0 to 10 as in docs/node-matrix.md.
+ * - The "scenario" is the state of the host, numbered 0 to 10 as in node-matrix.md.
  * - The "verdict" is the state of a controller's etcd membership.
  *
  * The actions are:

@@ -55,7 +55,7 @@ export function planReplacedMachineRepair(
         });
     }
     const scenario = classifyHostScenario(host, cluster, nodeName);
-    // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
+    // Scenarios 0 and 1 of node-matrix.md are hosts with neither a k0s service nor k0s data.
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
     if (!isBlank) {
         const isCopyOfDisk = host.marker !== undefined && host.marker.token === state.token;

@@ -1,7 +1,7 @@
 import type { Scenario } from "./matrix-steps";
 
 /**
- * How users read each scenario of docs/node-matrix.md: a label for tables, and a clause for messages. mkectl's own titles
+ * How users read each scenario of node-matrix.md: a label for tables, and a clause for messages. mkectl's own titles
  * are too long for either, and call a stopped service "installation corrupted".
  */
 export const HOST_CONDITIONS: Readonly<Record<Scenario, { readonly label: string; readonly clause: string }>> = {

@@ -1,5 +1,5 @@
 /**
- * The actions in the decision table for adding and removing nodes (matrix.ts, docs/node-matrix.md). The table follows
+ * The actions in the decision table for adding and removing nodes (matrix.ts, node-matrix.md). The table follows
  * the published behaviour of mkectl, the CLI of Mirantis Kubernetes Engine (MKE). An action is chosen by:
  * - the "scenario": the state of the host's k0s installation and Node;
  * - the "verdict", for a controller: how etcd's member list compares with the controller's EtcdMember object.
@@ -11,7 +11,7 @@ import type { NodeKind } from "../../model/inputs";
 import type { RepairKind } from "./repair-actions";
 import type { Verdict } from "./verdicts";
 
-/** MKE's scenario number. For example, 1 is a clean host and 2 is a Ready node. See docs/node-matrix.md for all. */
+/** MKE's scenario number. For example, 1 is a clean host and 2 is a Ready node. See node-matrix.md for all. */
 export type Scenario = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 export type NodeOperation = "add" | "remove";
 

@@ -14,7 +14,7 @@ export type RepairKind = (typeof REPAIR_KINDS)[number];
  * What `update` does about drift (safety.md 12, 13). Besides the repairs above:
  *
  * - `finish`: completes an interrupted join.
- * - `rebuild`: removes the node and joins it again, without releasing the lock in between. docs/node-matrix.md must
+ * - `rebuild`: removes the node and joins it again, without releasing the lock in between. node-matrix.md must
  *   allow both the removal and the join for the host's state.
  * - `fail`: reports an error, because the node needs manual repair.
  */

@@ -1,6 +1,6 @@
 /**
  * A controller's etcd membership is recorded twice: in etcd's member list, and in k0s's EtcdMember custom resource
- * (CR). The two records can disagree. A "verdict" names the combination that was found (docs/node-matrix.md). The names
+ * (CR). The two records can disagree. A "verdict" names the combination that was found (node-matrix.md). The names
  * and their order come from scenario 2 of MKE 4's "Node scenarios" document.
  */
 export const VERDICTS = [

@@ -148,7 +148,7 @@ export function hasPartialChanges(facts: Facts): boolean {
     );
 }
 
-/** Converts the facts for `planAdd` and `planRemove`, which apply the decision table in docs/node-matrix.md. */
+/** Converts the facts for `planAdd` and `planRemove`, which apply the decision table in node-matrix.md. */
 export function toMatrixSituation({
     inputs,
     api,

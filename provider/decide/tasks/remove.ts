@@ -31,7 +31,7 @@ export interface DestroyClusterPlan extends Plan {
     readonly kind: "end-cluster";
 }
 
-/** Plans the removal of a node from a cluster that keeps running, by the decision table in docs/node-matrix.md. */
+/** Plans the removal of a node from a cluster that keeps running, by the decision table in node-matrix.md. */
 export function decideRemoveFromCluster(facts: Facts, isGhost = false): RemovalDecision {
     return decideWithGuards(facts, () =>
         refuseIfRemovingHelper(facts, planRemove({ ...toMatrixSituation(facts), isGhost })),

@@ -1,6 +1,6 @@
 import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
-import { documentPath } from "../../basics/docs-path";
+import { runbookLink } from "../../basics/topics";
 import { upgradeWarnings } from "../../decide/plans/guards";
 import { withoutRoutineRollout } from "../../decide/settings/agent-rollout";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
@@ -64,7 +64,7 @@ async function checkVersions({ run, cluster: { kube } }: Session, { cluster, inp
     const isAffected = inputs.role !== "worker" && controllerVersions(cluster).length > 1;
     if (!isFirstInRun(run, cluster.helperController.clusterId, "plans") && !isAffected) return [];
     const warnings = upgradeWarnings(cluster, (await bestEffort(kube.mke.plans())) ?? []);
-    return warnings.map((warning) => `${warning}\nRunbook: ${documentPath("runbook.md")}#version-mismatch`);
+    return warnings.map((warning) => `${warning}\n${runbookLink("version-mismatch")}`);
 }
 
 /**

@@ -31,7 +31,7 @@ export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "rech
     readonly drift?: readonly Drift[];
     /** The reason for a refusal. */
     readonly what?: string;
-    /** The classification of the host and its Kubernetes objects: a key of `MATRIX` (docs/node-matrix.md). */
+    /** The classification of the host and its Kubernetes objects: a key of `MATRIX` (node-matrix.md). */
     readonly scenario?: Scenario | undefined;
     /** The classification of the node's etcd membership. */
     readonly verdict?: VerdictReport | undefined;
