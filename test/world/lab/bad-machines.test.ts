@@ -29,7 +29,6 @@ describeOnOwnLab("new machines that cannot run an application", { controllers: [
         const program = (): Promise<void> => {
             new MkeWorkerNode("worker", {
                 ...lab().inputs([c1]),
-                defaults: "v1",
                 host: address,
                 installFlags: [...WORKER_FLAGS, ...flags],
                 drain: { timeout: DRAIN_SECONDS },

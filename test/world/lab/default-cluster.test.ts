@@ -3,7 +3,7 @@ import { it } from "mocha";
 import { diagnosticsIn } from "../support/diagnostics";
 import { assertCluster, assertK0sVersion } from "./checks";
 import { Clients } from "./client";
-import { addMachine, type DefaultCluster, releaseOf, V1 } from "./default-cluster";
+import { addMachine, type DefaultCluster, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
 import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, c2, c3, c4, c5, c6, destroyMachine, w1, w2 } from "./machines";
@@ -16,7 +16,7 @@ describeOnDefaultCluster("a default cluster under client traffic", [c1, c2, c3],
 
     it("bootstraps three controllers and two workers from an image bundle", async () => {
         const release = await releaseOf(k0sUnderTest());
-        cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release, controlPlane: V1, pool: V1 };
+        cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release };
         await addMachine(w2);
         await up("the bootstrap");
         console.log(`lab: the bootstrap logged ${diagnosticsIn(lab().output).trim().split("\n").length} lines`);

@@ -40,8 +40,6 @@ export const NODE_BALANCER =
 /** The install flags of the controllers. */
 export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];
 
-export const V1 = { defaults: "v1" } as const;
-
 /** Six controllers that also run pods overload two cores, and requests then time out. */
 export const WITHOUT_PODS = {
     role: "controller",

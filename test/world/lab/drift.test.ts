@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
-import { V1 } from "./default-cluster";
 import { ADD_GHOST, BINARY, type Change, FILE, FURTHER, GHOST, REPAIRED, REPORTED } from "./drift-changes";
 import { k0sInvocationIds } from "./inspect";
 import { describeOnOwnLab, type DesiredNodes, k0sUnderTest } from "./lab";
@@ -15,12 +14,10 @@ const NODES = [...CLUSTER.controllers, ...CLUSTER.workers];
 const PROGRAM: DesiredNodes = {
     ...CLUSTER,
     controllerInputs: {
-        ...V1,
         k0sConfig: { spec: { api: { extraArgs: { "audit-log-maxage": "30" } } } },
         environment: { LAB: "here" },
     },
     workerInputs: {
-        ...V1,
         installFlags: [...WORKER_FLAGS, "--debug=true"],
         files: { [FILE]: { content: "for the lab" } },
     },

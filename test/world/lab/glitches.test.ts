@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { it } from "mocha";
 import { assertCluster, eventually, waitForOutput, waitForStableNodes } from "./checks";
-import { V1 } from "./default-cluster";
 import { cordonedNodes, kubectl, listEtcdMembers, listNames } from "./inspect";
 import { describeOnOwnLab, type DesiredNodes } from "./lab";
 import { bootMachine, c1, c2, c3, type Machine, readLabFile, runOn, w1, w2 } from "./machines";
@@ -21,7 +20,7 @@ for pid in $(pgrep -P "$sshd" | grep -vx -e "$PPID" -e "$(ps -o ppid= -p "$PPID"
 done`;
 
 function nodes(controllers: readonly Machine[], workers: readonly Machine[]): DesiredNodes {
-    return { controllers, workers, controllerInputs: V1, workerInputs: V1 };
+    return { controllers, workers };
 }
 
 async function nodesOfReady(app: string): Promise<string[]> {

@@ -9,7 +9,6 @@ import { before, it } from "mocha";
 import type { ConnectionArgs } from "pulumi-mke";
 import { pulumiMke } from "../../cli/command";
 import { assertCluster, eventually, waitForOutput } from "./checks";
-import { V1 } from "./default-cluster";
 import { Hardening } from "./hardening";
 import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, c4, type Machine, runOn, w1, w2, w3 } from "./machines";
@@ -68,7 +67,7 @@ describeOnOwnLab("hardened hosts", { controllers: [c1, c2, c3] }, (lab) => {
         const controllers = [c1, c2, third];
         lab().controllers.splice(0, Infinity, ...controllers);
         const cluster = { controllers: controllers.map(({ address }) => address) };
-        const inputs = { ...V1, connection, cluster, drain: { rules: [{ volumes: "move" as const }] } };
+        const inputs = { connection, cluster, drain: { rules: [{ volumes: "move" as const }] } };
         await lab().placeImage(third);
         await lab().saveProgram({ controllers, workers, controllerInputs: inputs, workerInputs: inputs });
         return pulumi(`up ${flags}`);

@@ -39,7 +39,7 @@ else
             // A forced upgrade replaces each object, which the API server refuses for a bound claim.
             const chart = { name: "db", namespace: "default", chartname, version: "1.0.0", forceUpgrade: false };
             const k0sConfig = withField({ ...(await defaultConfig()) }, CHARTS_PATH, chartname && [chart]);
-            const controlPlane = { ...WITHOUT_PODS, k0sConfig, defaults: "v1", preview: "live", ...inputs } as const;
+            const controlPlane = { ...WITHOUT_PODS, k0sConfig, ...inputs } as const;
             return { controllers: [c1], workers: [w1], release, controlPlane };
         }
 

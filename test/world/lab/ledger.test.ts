@@ -44,7 +44,7 @@ function declareTests(lab: () => Lab): void {
     const acknowledged: number[] = [];
 
     function program(workers: readonly Machine[], rules = MOVE): PulumiFn {
-        const controlPlane = { defaults: "v1", onDestroy: "reset" } as const;
+        const controlPlane = { onDestroy: "reset" } as const;
         return defaultProgram({ controllers: [c1], workers, release, controlPlane, pool: { drain: { rules } } });
     }
 

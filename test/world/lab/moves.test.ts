@@ -53,7 +53,7 @@ function declareTests(lab: () => Lab): void {
     const backgroundTasks = backgroundTasksOfSuite();
 
     function program(workers: readonly Machine[], ...rules: DrainRule[]): PulumiFn {
-        const pool = { drain: { protection: "strict", rules }, preview: "live" } as const;
+        const pool = { drain: { rules } };
         return defaultProgram({ controllers: [c1], workers, release, pool });
     }
 

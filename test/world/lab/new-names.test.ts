@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, eventually } from "./checks";
-import { timed, V1 } from "./default-cluster";
+import { timed } from "./default-cluster";
 import { jsonPath, readClusterId } from "./inspect";
 import { describeOnOwnLab } from "./lab";
 import { bootMachine, c1, c2, c3, c4, c5, c6, type Machine, w1 } from "./machines";
@@ -15,7 +15,7 @@ describeOnOwnLab("plain controllers under new names", { controllers: OLD, balanc
     /** The program lists only these controllers, in `cluster.controllers` too. */
     async function up(controllers: Controllers): Promise<void> {
         lab().controllers.splice(0, Infinity, ...controllers);
-        await lab().saveProgram({ controllers, workers: [w1], controllerInputs: V1, workerInputs: V1 });
+        await lab().saveProgram({ controllers, workers: [w1] });
         assert.equal(await lab().pulumi("up"), 0);
     }
 

@@ -25,7 +25,7 @@ describeOnDefaultCluster("an ordinary day", OLD, (lab) => {
 
     async function deploy(step: string, controllers: DefaultCluster["controllers"], worker: Machine): Promise<void> {
         const hosts = controllers.map(({ address }) => address);
-        const controlPlane = { ...WITHOUT_PODS, defaults: "v1", hosts } as const;
+        const controlPlane = { ...WITHOUT_PODS, hosts } as const;
         const program = defaultProgram({ controllers, workers: [worker], release, controlPlane });
         await lab().engine.preview(program);
         await timed(step, () => lab().engine.up(program));

@@ -4,7 +4,7 @@ import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { parse, stringify } from "yaml";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { withField } from "../../../provider/model/settings/config-fields";
-import { bundleOf, DEFAULT_FLAGS, defaultConfig, V1, WITHOUT_PODS } from "./default-cluster";
+import { bundleOf, DEFAULT_FLAGS, defaultConfig, WITHOUT_PODS } from "./default-cluster";
 import { k0sUnderTest, type Lab } from "./lab";
 import { c1, type Machine, placeImage, runOn, upload, w1, writeFileCommand } from "./machines";
 
@@ -59,12 +59,11 @@ export function declare(lab: Lab, { fields, inputs, labels = {} }: Edit = {}): P
     return lab.saveProgram({
         controllers: lab.controllers,
         workers: [w1],
-        controllerInputs: { ...V1, k0sConfig: withFields({}, { ...DECLARED, ...fields }) },
+        controllerInputs: { k0sConfig: withFields({}, { ...DECLARED, ...fields }) },
         inputsFor: ({ name }) => ({
             ...(name === c1.name ? { installFlags: DEFAULT_FLAGS, labels } : WITHOUT_PODS),
             ...inputs,
         }),
-        workerInputs: V1,
     });
 }
 

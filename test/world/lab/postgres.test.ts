@@ -17,9 +17,9 @@ const { CNPG_BINARY, CNPG_MANIFEST } = process.env;
 
 type Pool = Partial<MkeWorkerPoolArgs>;
 /** Lets a drain delete the claims of a node's local volumes, so that the operator recreates the instance elsewhere. */
-const RECREATE: Pool = { drain: { protection: "strict", deleteLocalData: "recreate" }, preview: "live" };
-/** Refuses a removal that would lose a volume or a Ready replica. A "live" preview checks the cluster too. */
-const STRICT: Pool = { drain: { protection: "strict" }, preview: "live" };
+const RECREATE: Pool = { drain: { rules: [{ volumes: "recreate", synced: "ready" }] } };
+/** Refuses a removal that would lose a volume or a Ready replica. */
+const WITHOUT_RULE: Pool = {};
 
 /** Four generations of workers. Each replacement gets new machines, and the old ones are deleted with their disks. */
 const [first, second, third, fourth] = [workersFrom(1), workersFrom(4), workersFrom(7), workersFrom(10)];
@@ -84,11 +84,13 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
         const both = [...first, ...second];
         await addWorkers(second);
         await postgres.createVolumes(second);
-        await up("the addition", both, STRICT);
+        await up("the addition", both, WITHOUT_RULE);
         const [before, since] = [await postgres.podsAndClaims(), Date.now()];
         const refusal = /error: [^]*claim default\/pg-\d.* exists only on Node w[123]/;
-        await timed("the live preview", () => assert.rejects(lab().engine.preview(program(second, STRICT)), refusal));
-        await timed("the refusal", () => assert.rejects(lab().engine.up(program(second, STRICT)), refusal));
+        await timed("the live preview", () =>
+            assert.rejects(lab().engine.preview(program(second, WITHOUT_RULE)), refusal),
+        );
+        await timed("the refusal", () => assert.rejects(lab().engine.up(program(second, WITHOUT_RULE)), refusal));
         assert.deepEqual(await postgres.podsAndClaims(), before);
         assert.deepEqual(await cordonedNodes(c1), []);
         await assertCluster({ controllers: [c1], workers: both });
@@ -97,7 +99,7 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
 
     it('drops the unused new workers under "strict"', async () => {
         const since = Date.now();
-        await up("the revert", first, STRICT);
+        await up("the revert", first, WITHOUT_RULE);
         await assertReplaced(second, first, since);
     });
 

@@ -11,7 +11,6 @@ import {
     defaultProgram,
     releaseOf,
     timed,
-    V1,
     WITHOUT_PODS,
 } from "./default-cluster";
 import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
@@ -110,7 +109,6 @@ function declareTests(lab: () => Lab): void {
             workers: WORKERS,
             release: await releaseOf(k0sUnderTest()),
             controlPlane: {
-                ...V1,
                 ...WITHOUT_PODS,
                 k0sConfig: await defaultConfig(GATEWAY),
                 hooks: await balancerHooks(8),

@@ -74,7 +74,7 @@ describeOnOwnLab("a cluster with settings that the program does not declare", { 
             const mke = require("pulumi-mke");
             const config = new (require("@pulumi/pulumi").Config)();
             const controllers = ${addresses(controllers)};
-            const shared = { defaults: "v1", cluster: { controllers }, ...${JSON.stringify({ connection: lab().connection, preflight: PREFLIGHT })} };
+            const shared = { cluster: { controllers }, ...${JSON.stringify({ connection: lab().connection, preflight: PREFLIGHT })} };
             controllers.forEach((host, index) =>
                 new mke.MkeControllerNode("controller-" + index, { ...shared, host, installFlags: ${JSON.stringify(CONTROLLER_FLAGS)}, ${extra.controllers} }));
             ${addresses(workers)}.forEach((host, index) =>

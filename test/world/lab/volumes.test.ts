@@ -40,7 +40,7 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
     });
 
     it("protects its local volume while a restart of the CNI plugin makes it NotReady", async () => {
-        await lab().up({ ...WITH_WORKER, workerInputs: { drain: { timeout: 5, protection: "strict" } } });
+        await lab().up({ ...WITH_WORKER, workerInputs: { drain: { timeout: 5 } } });
         await runOn(w1, `mv ${CNI_CONFIG} /root/cni`);
         await waitForOutput(60, c1, "k0s kubectl get node w1 --no-headers", /NotReady/);
         // containerd notices a write, but not a file that is moved in.

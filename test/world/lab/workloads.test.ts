@@ -13,7 +13,7 @@ const TAINT = "node.cilium.io/agent-not-ready";
 const WORKER_INPUTS = {
     waitFor: "registered",
     startupTaints: [`${TAINT}=true:NoExecute`],
-    drain: { timeout: 60, onFailure: "fail" },
+    drain: { timeout: 60 },
     timeouts: { connect: 15, leave: 5 },
 } as const;
 const NODES: DesiredNodes = {
