@@ -25,7 +25,7 @@ export function generateProgram(
     file: HostsFile,
     directory: string,
     overrides: Overrides = {},
-    naming: NamingScheme = "position",
+    naming: NamingScheme = "address",
 ): string {
     const expressions = new ExpressionBuilder(file.variables, directory);
     // Private keys and local paths become expressions, which the generated program evaluates.
@@ -49,14 +49,7 @@ export function generateProgram(
         const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
         // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
         // than a host that should join.
-        const args = {
-            defaults: "v1",
-            host,
-            cluster: code`cluster`,
-            connection,
-            ...otherInputs,
-            adopt: adopt ?? "required",
-        };
+        const args = { host, cluster: code`cluster`, connection, ...otherInputs, adopt: adopt ?? "required" };
         return [
             code``,
             ...warningCommentsFor(yamlPath.join()),
@@ -81,11 +74,6 @@ export function generateProgram(
         ...resources,
     ];
     return lines.map(({ source }) => `${source}\n`).join("");
-}
-
-/** Whether the naming scheme matters for this file. */
-export function hasUnnamedHost({ hostList }: HostsFile): boolean {
-    return hostList.hosts.some(({ name }) => name === undefined);
 }
 
 const CLIENT_NOTE =

@@ -34,6 +34,9 @@ const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) =
  */
 const FREE_FORM_INPUTS = /^(k0sConfig|triggers)$/;
 
+/** A hosts file may have these inputs, but they have no effect. */
+const INEFFECTIVE_INPUTS = /^(defaults|drain\.onFailure)$/;
+
 /** Builds the expressions for local files and environment variables, and tracks the imports and helpers they need. */
 export class ExpressionBuilder {
     private readonly usedPreambleItems = new Set<PreambleItem>();
@@ -71,13 +74,13 @@ export class ExpressionBuilder {
         if (isCode(value) || FREE_FORM_INPUTS.test(field)) return value;
         if (Array.isArray(value)) return value.map((item) => this.convertValue(item, field));
         if (isObject(value)) {
-            const entries = Object.entries(value).filter(([, item]) => item !== null);
-            return Object.fromEntries(
-                entries.map(([name, item]) => [
-                    name,
-                    this.convertValue(item, field === "" ? name : `${field}.${name}`),
-                ]),
-            );
+            const entries = Object.entries(value).flatMap(([name, item]) => {
+                const path = field === "" ? name : `${field}.${name}`;
+                return item === null || INEFFECTIVE_INPUTS.test(path)
+                    ? []
+                    : [[name, this.convertValue(item, path)] as const];
+            });
+            return Object.fromEntries(entries);
         }
         if (typeof value !== "string" || this.variables.findIn(value).length === 0) return value;
         const text = this.convertText(value);

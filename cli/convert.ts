@@ -1,21 +1,11 @@
 import { dirname, isAbsolute, relative, sep } from "node:path";
-import { formatMessage } from "../provider/basics/message";
 import { loadHostsFile } from "../provider/hosts-file/read";
 import type { Command } from "./command";
-import { generateProgram, hasUnnamedHost } from "./convert-program";
-import { OVERRIDE_OPTIONS, overridesFromFlags } from "./load-nodes";
+import { generateProgram } from "./convert-program";
+import { FILE_OPTIONS, overridesFromFlags } from "./load-nodes";
 import { EXIT } from "./terminal";
 
-const POSITION_WARNING = formatMessage({
-    what: "resources are named by position (c1, w1)",
-    evidence: "If you delete a host from the file and convert it again, the later names shift to other machines.",
-    advice: [
-        "For a new stack, use --names address.",
-        "For a stack that already has these names, keep them with --names position.",
-    ],
-});
-
-export const convert: Command = (program, { stdout, stderr }, recordExit) =>
+export const convert: Command = (program, { stdout }, recordExit) =>
     program.command(
         "convert <file>",
         "Print a Pulumi program that adopts the nodes in a hosts file",
@@ -26,11 +16,11 @@ export const convert: Command = (program, { stdout, stderr }, recordExit) =>
                     demandOption: true,
                     describe: "hosts.yaml, k0sctl.yaml or mke4.yaml",
                 })
-                .options(OVERRIDE_OPTIONS)
+                .options(FILE_OPTIONS)
                 .option("names", {
                     choices: ["address", "position"] as const,
-                    defaultDescription: "position",
-                    describe: "Name resources by address, which survives edits of the file, or by position (c1, w1)",
+                    defaultDescription: "address",
+                    describe: "Name resources by address, or by position (c1, w1), which shifts if a host is deleted",
                 }),
         recordExit(async ({ file, names, ...flags }) => {
             const overrides = overridesFromFlags(flags, (path) =>
@@ -41,7 +31,6 @@ export const convert: Command = (program, { stdout, stderr }, recordExit) =>
             // up.
             const hostsFile = loadHostsFile(file, { ...overrides, keepsPlaceholders: true });
             stdout.write(generateProgram(hostsFile, directory, overrides, names));
-            if (names === undefined && hasUnnamedHost(hostsFile)) stderr.write(`warning: ${POSITION_WARNING}\n`);
             return EXIT.success;
         }),
     );

@@ -62,18 +62,14 @@ export function formatWarnings(file: string, warnings: readonly Diagnostic[]): s
     );
 }
 
-export function invalidFileError(
-    file: string,
-    errors: readonly Diagnostic[],
-    advice = "Correct the file.",
-): InputError {
+export function invalidFileError(file: string, errors: readonly Diagnostic[]): InputError {
     const lines = [...new Set(sortByPosition(errors).map((error) => formatDiagnostic(file, error)))];
     const truncationNote = lines.length > MAX_ERRORS_SHOWN ? `; the first ${MAX_ERRORS_SHOWN} are listed` : "";
     return new InputError({
         stage: `reading ${file}`,
         what: `found ${formatCount(lines.length, "error")}${truncationNote}`,
         output: lines.slice(0, MAX_ERRORS_SHOWN).join("\n"),
-        advice: `${advice} No host was contacted.`,
+        advice: "Correct the file. No host was contacted.",
     });
 }
 

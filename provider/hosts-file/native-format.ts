@@ -15,11 +15,8 @@ export function readNativeFormat(document: YamlDocument, report: Reporter): Host
     return { ...hostList, hosts: hostList.hosts.map((host) => validateHostEntry(host, document, report)) };
 }
 
-/**
- * Merges each host entry with the shared connection. `readLegacy`, which reproduces release 0.2.0, calls this too, so
- * the result must not change.
- */
-export function readNativeEntries(file: RawObject, report: Reporter): HostList {
+/** Merges each host entry with the shared connection. */
+function readNativeEntries(file: RawObject, report: Reporter): HostList {
     // The empty callback skips the checks that involve several fields.
     for (const { property, reason } of checkAgainstShape(HOSTS_FILE_SHAPE, file, () => undefined).failures) {
         report.error(parsePropertyPath(property), `${property} ${reason}`);

@@ -8,7 +8,6 @@ import { check } from "../inputs/check";
 import type { Problem } from "../inputs/shape";
 import { normalizeAddress } from "../model/addresses";
 import { type RawObject, isObject, UNKNOWN } from "../model/raw-object";
-import type { NodeKind } from "../model/inputs";
 import { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
 import type { Reporter } from "./diagnostics";
 import { type NodeDefinition, type HostList, type HostEntry, type LocalFiles, valueAt } from "./host-list";
@@ -19,7 +18,7 @@ const MAX_HOSTS = 20_000;
 interface ValidationSource {
     readonly document: YamlDocument;
     readonly report: Reporter;
-    readonly variables?: Variables | undefined;
+    readonly variables: Variables;
 }
 
 /** Reports an error and returns false if there are no hosts or too many. */
@@ -56,6 +55,7 @@ export function validateNodes(
         validateInputs({ kind: "worker", inputs: { host: UNKNOWN, cluster }, yamlPath: [] }, hostList, source);
     }
     checkUniqueAddresses(hostList, source);
+    checkUniqueNames(hostList, source);
     return resolved.hosts.map(({ kind, name, inputs }) => {
         const host = inputs["host"] as string;
         return { kind, name: name ?? host, args: { ...inputs, host, cluster } };
@@ -86,13 +86,15 @@ function validateInputs(
     hostList: HostList,
     { document, report, variables }: ValidationSource,
 ): boolean {
-    const maskedInputs = variables === undefined ? inputs : (maskVariables(inputs, variables) as RawObject);
-    const problems = findInputProblems(kind, maskedInputs);
+    // `owner` identifies the Pulumi resource. The SDK sets that input later.
+    const problems = check(kind, { ...(maskVariables(inputs, variables) as RawObject), owner: UNKNOWN }).failures;
     for (const problem of problems) {
         const input = parsePropertyPath(problem.property);
+        // Each error takes one line, so the lines of a reason become sentences.
+        const reason = problem.reason.replace(/([.:])?\n\s*/g, (_, mark: string = ".") => `${mark} `);
         report.error(
             findSourceField(hostList, document, yamlPath, input),
-            `${problem.property} ${problem.reason}${hintFor(problem, valueAt(inputs, input))}`,
+            `${problem.property} ${reason}${hintFor(problem, valueAt(inputs, input))}`,
         );
     }
     return problems.length === 0;
@@ -109,9 +111,9 @@ function checkUniqueAddresses(hostList: HostList, { document, report }: Validati
     }
 }
 
-export function checkUniqueNames({ hosts }: HostList, { document, report }: ValidationSource): void {
+function checkUniqueNames({ hosts }: HostList, { document, report }: ValidationSource): void {
     for (const [host, first] of findDuplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
-        // `validateNodes` already reports a repeated address.
+        // `checkUniqueAddresses` already reports a repeated address.
         if (addressOf(host) === addressOf(first)) continue;
         report.error(
             [...host.yamlPath, "name"],
@@ -120,21 +122,11 @@ export function checkUniqueNames({ hosts }: HostList, { document, report }: Vali
     }
 }
 
-export function findInputProblems(kind: NodeKind, inputs: RawObject): readonly Problem[] {
-    // `owner` identifies the Pulumi resource. The SDK sets that input later.
-    return check(kind, { ...inputs, owner: UNKNOWN }).failures;
-}
-
 /**
  * Returns the YAML path that an input was read from. `entry` is the YAML path of the host's entry. `input` is a path
  * within the node's inputs, such as `["connection", "port"]`.
  */
-export function findSourceField(
-    { findSourcePaths }: HostList,
-    { value }: YamlDocument,
-    entry: Path,
-    input: Path,
-): Path {
+function findSourceField({ findSourcePaths }: HostList, { value }: YamlDocument, entry: Path, input: Path): Path {
     const inputPaths = [input, input.map((step) => (step === "privateKey" ? "keyPath" : step))];
     const candidates = inputPaths.flatMap((inputPath) => findSourcePaths(entry, inputPath));
     return candidates.find((path) => valueAt(value, path) !== undefined) ?? candidates[0] ?? entry;

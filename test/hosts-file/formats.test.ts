@@ -11,7 +11,7 @@ const VERSION = "  k0s: { version: 1.36.3+k0s.2 }\n";
 const flags = (...list: string[]): string => withFields(`installFlags: ${JSON.stringify(list)}`);
 const own = (fields: string): string => `controllers: [{ host: 192.0.2.1, ${fields} }]`;
 
-describe("reading a hosts file strictly", () => {
+describe("reading a hosts file", () => {
     const mapped: Readonly<Record<string, readonly [string, RawObject]>> = {
         "--enable-worker": [
             k0sctl(`role: controller, ${SSH}, installFlags: [--enable-worker]`),
@@ -73,6 +73,18 @@ describe("reading a hosts file strictly", () => {
             assert.deepEqual(read(content).nodes, read(PLAIN).nodes);
     });
 
+    it("rejects bytes that it cannot decode with only one message, on how to save the file", () => {
+        const utf32 = Buffer.from([...Buffer.from(PLAIN)].flatMap((byte) => [byte, 0, 0, 0]));
+        const utf16 = Buffer.from(`\ufeff${PLAIN}`, "utf16le");
+        const withMark = Buffer.concat([Buffer.from([0xff, 0xfe, 0, 0]), utf32]);
+        for (const content of [utf16.subarray(2), utf16.subarray(0, -1), utf32, withMark])
+            assert.match(errorsOf(content), /^f:\d+:\d+: the file is not UTF-8.*save it as UTF-8$/);
+    });
+
+    it("accepts a replacement character in valid UTF-8", () => {
+        assert.deepEqual(read(`${PLAIN}# B\ufffdro`).nodes, read(PLAIN).nodes);
+    });
+
     it("substitutes environment variables", () => {
         const text =
             withFields('environment: { A: "$S ${S} $$S ${E:-d} [${E-d}] ${U=$S} ${S+w} [${U:+w}]" }') + "# $U\n";
@@ -130,6 +142,8 @@ describe("reading a hosts file strictly", () => {
         ["hosts: [{ address: a }]", /has no roles/],
         [`hosts: [{ role: worker, ${SSH} }]`, /--controller/],
         ["controllers:\n- { host: a, name: n }\n- { host: b, name: n }", /^f:3:14: name is already used on line 2$/],
+        [own("drain: { protection: standard }"), /^f:1:\d+: drain.protection .*"standard"\. [^\\]*"discard"/],
+        [own("drain: { deleteLocalData: true }"), /^f:1:\d+: drain.deleteLocalData [^\\]*"recreate"/],
         [own("cluster: { id: a }"), /cluster cannot be set on a host/],
         [own("connection: { user: 'a ' }, timeouts: { ready: 5m }, labels: { a: 7 }"), /space\n.*seconds.*\n.*quotes$/],
         [Buffer.from(`${PLAIN}# Büro`, "latin1"), /^f:6:4: the file is not UTF-8/],

@@ -30,7 +30,7 @@ describe("OpenSSH settings in a hosts file", () => {
     it("are accepted in our own format and by its schema", () => {
         const file = { connection: { openSsh: { configFile: "config" } }, controllers: ["c1"] };
         const connection = { openSsh: { configFile: "/here/config" } };
-        assertInputs(read(JSON.stringify(file), { mode: "prefer-legacy" }), {
+        assertInputs(read(JSON.stringify(file)), {
             connection,
             cluster: { controllers: ["c1"], connection },
         });

@@ -129,7 +129,7 @@ const K0SCTL_FIELD_BY_INPUT = new Map<string | number, string>(
  * Maps a node input back to the YAML paths that it may have been read from, most likely first, so that an error can
  * point at the right line. `entry` is the path of the host's entry.
  */
-export function findSourcePaths(entry: Path, input: Path): Path[] {
+function findSourcePaths(entry: Path, input: Path): Path[] {
     const fields = input.filter((step) => step !== "openSsh").map((step) => K0SCTL_FIELD_BY_INPUT.get(step) ?? step);
     const [first = "", ...rest] = fields;
     const entryPaths = (...paths: Path[]): Path[] => paths.map((path) => [...entry, ...path]);

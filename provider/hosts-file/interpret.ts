@@ -7,16 +7,14 @@ import { CONFIG_IGNORED_WARNING, detectFormat, type ReaderOptions, readK0sctlHos
 import { Field } from "./k0sctl/field";
 import type { NodeDefinition, HostList } from "./host-list";
 import { readNativeFormat } from "./native-format";
-import { checkHostCount, checkUniqueNames, validateNodes } from "./validate";
+import { checkHostCount, validateNodes } from "./validate";
 import type { Variables } from "./variables";
 
-/** The result of interpreting a hosts file, either strictly or as release 0.2.0 did. */
 export interface InterpretedHostsFile {
     readonly document: YamlDocument;
     readonly hostList: HostList;
     /** In the order of `hostList.hosts`. */
     readonly nodes: readonly NodeDefinition[];
-    readonly isValid: boolean;
 }
 
 export type YamlParseResult = readonly YamlDocument[] | YamlSyntaxError;
@@ -44,10 +42,10 @@ export function reparseWithVariables(parsed: YamlParseResult, variables: Variabl
 }
 
 /**
- * Reads a hosts file by the rules of its format (k0sctl, mkectl or pulumi-mke), without the bugs of release 0.2.0 that
- * legacy.ts preserves. Returns undefined if no YAML document lists hosts.
+ * Reads a hosts file by the rules of its format (k0sctl, mkectl or pulumi-mke). Returns undefined if no YAML document
+ * lists hosts.
  */
-export function readStrictly(
+export function interpret(
     parsed: YamlParseResult,
     variables: Variables,
     options: ReaderOptions,
@@ -75,8 +73,7 @@ export function readStrictly(
     if (!checkHostCount(entries.hosts.length, validationSource.report)) return undefined;
     const hostList = withConnectionOverrides(entries, options);
     const nodes = validateNodes(hostList, validationSource, options);
-    checkUniqueNames(hostList, validationSource);
-    return { document, hostList, nodes, isValid: diagnostics.errors.length === 0 };
+    return { document, hostList, nodes };
 }
 
 /** Selects the document with the hosts and reports all others. */

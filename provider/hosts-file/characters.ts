@@ -1,28 +1,13 @@
+/** Reports the characters that make a hosts file unreadable. */
 import { isUtf8 } from "node:buffer";
 import type { TextPosition } from "../adapters/local/yaml-text";
-import { type Diagnostics, FILE_START } from "./diagnostics";
+import type { Diagnostics } from "./diagnostics";
 
-/** Decodes UTF-8 or UTF-16, with any kind of line ending. Invalid bytes are reported and become U+FFFD. */
-export function decodeText(bytes: Buffer, diagnostics: Diagnostics): string {
-    const encoding = detectEncoding(bytes);
-    const decoded = new TextDecoder(encoding).decode(bytes);
-    const text = decoded.includes("\n") ? decoded : decoded.replaceAll("\r", "\n");
-    if (encoding === "utf-8" ? !isUtf8(bytes) : text.includes("\0")) {
-        diagnostics.errorAt(
-            findPosition(text, /\ufffd/) ?? FILE_START,
-            "the file is not UTF-8 or UTF-16; save it as UTF-8",
-        );
-    }
-    return text;
-}
-
-/**
- * Detects the encoding from the byte order mark, or from the zero byte of a leading ASCII character (YAML 1.2, section
- * 5.2).
- */
-function detectEncoding([first, second]: Buffer): string {
-    if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
-    return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
+/** UTF-32, and UTF-16 without a byte order mark, decode to NUL characters. Valid UTF-8 may contain U+FFFD itself. */
+export function reportUndecodable(bytes: Buffer, text: string, diagnostics: Diagnostics): void {
+    const position = findPosition(text, isUtf8(bytes) ? /\0/ : /[\0\ufffd]/);
+    if (position !== undefined)
+        diagnostics.errorAt(position, "the file is not UTF-8, or UTF-16 with a byte order mark; save it as UTF-8");
 }
 
 const PASTE_ARTIFACTS: readonly (readonly [RegExp, string])[] = [
