@@ -9,7 +9,7 @@ import { SWEPT_EDITS } from "../../world/soak/sweep/edits";
 import { interruptAndRecover } from "../../world/soak/sweep/sweep";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" };
-const COMPONENTS: SceneStart = { ...PLAIN, plain: false, all: { defaults: "v1" } };
+const COMPONENTS: SceneStart = { ...PLAIN, plain: false };
 
 const EDITS: readonly (readonly [string, SceneStart, Partial<SceneProgram>, erased: string])[] = [
     ["drops the etcd leader and a worker", PLAIN, { cp: "c2 c3", pools: { pool: "w2" } }, "c1 w1"],

@@ -21,7 +21,6 @@ function program(sim: Simulation, workers: readonly string[], rules: DrainRule[]
         });
         const { cluster, kubeconfig } = new MkeControlPlane("cp", {
             ...inputs(["c1"]),
-            defaults: "v1",
             onDestroy: "reset",
         });
         new MkeWorkerPool("pool", { ...inputs(workers), cluster, drain: { rules } });

@@ -18,7 +18,7 @@ const protectedCluster: NonNullable<SceneProgram["declare"]> = (shared, hosts) =
     return [...Object.values(plane.nodes), ...Object.values(pool.nodes)];
 };
 
-const all = { defaults: "v1", drain: { timeout: 60 } } as const;
+const all = { drain: { timeout: 60 } } as const;
 const WHOLE = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, plane: { onDestroy: "reset" }, all } as const;
 const WORKERS = { ...WHOLE, declare: workersOnly };
 const DB = { name: "db", kind: "StatefulSet", on: ["w2"], volume: "local" } as const;
@@ -133,7 +133,7 @@ describeScenes("a destroy", __filename, [
     },
     {
         title: "of a stack's workers does not recreate a volume on a worker that leaves too",
-        start: { ...WORKERS, all: { ...all, drain: { ...all.drain, deleteLocalData: "recreate" } } },
+        start: { ...WORKERS, all: { drain: { ...all.drain, rules: [{ volumes: "recreate", synced: "ready" }] } } },
         async play(scene) {
             scene.apps.add({ ...DB, on: ["w1", "w2"], readiness: "probe" });
             const errors = await scene.destroy({ parallel: 1, env: { PULUMI_MKE_ACCEPT_DEGRADED: "w2" } });
@@ -145,7 +145,7 @@ describeScenes("a destroy", __filename, [
     },
     ...[[], [{ volumes: "move" } as const]].map((rules): SceneCase => ({
         title: `of a stack's workers stops before the first erasure for a volume with ${rules.length} rules`,
-        start: { ...WORKERS, all: { ...all, drain: { ...all.drain, rules } } },
+        start: { ...WORKERS, all: { drain: { ...all.drain, rules } } },
         async play(scene) {
             scene.apps.add(DB);
             const errors = await scene.destroy({ parallel: 1 });

@@ -5,7 +5,7 @@ import { describeScenes, type SceneCase } from "../../world/engine/describe-scen
 import { isCordon, isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 
-const all = { defaults: "v1", drain: { timeout: 60 } } as const;
+const all = { drain: { timeout: 60 } } as const;
 const WORKERS = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, plane: { onDestroy: "reset" }, all } as const;
 const CONTROLLERS = { cp: "c1 c2 c3 c4", role: "controller+worker", all } as const;
 const SHRUNK = { pools: { pool: "- w2" } };
@@ -100,8 +100,8 @@ describeScenes("a node that is briefly down", __filename, [
         },
     },
     {
-        title: 'leaves as a broken node after a minute, under "standard"',
-        start: { ...WORKERS, all: { ...all, drain: { protection: "standard" } } },
+        title: 'leaves as a broken node after a minute, with a "discard" rule',
+        start: { ...WORKERS, all: { drain: { rules: [{ volumes: "discard" }] } } },
         async play(scene) {
             addDatabase(scene, "w1");
             makeNotReady(scene, "w1", 3600);

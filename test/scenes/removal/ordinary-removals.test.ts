@@ -113,16 +113,9 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
 describeScenes(
     "an ordinary removal",
     __filename,
-    (["strict", "standard"] as const).flatMap((protection) =>
-        Object.entries(REQUESTS).map(([title, play]): SceneCase => ({
-            title: `${title} (${protection})`,
-            start: {
-                cp: "c1",
-                role: "controller",
-                pools: { pool: "w1 w2" },
-                all: protection === "strict" ? { drain: { protection } } : {},
-            },
-            play,
-        })),
-    ),
+    Object.entries(REQUESTS).map(([title, play]): SceneCase => ({
+        title,
+        start: { cp: "c1", role: "controller", pools: { pool: "w1 w2" } },
+        play,
+    })),
 );

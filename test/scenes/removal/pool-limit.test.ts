@@ -8,7 +8,7 @@ const base = {
     cp: "c1",
     role: "controller",
     pools: { pool: "w1 w2 w3" },
-    all: { defaults: "v1", hooks: { beforeStop: [HOOK] }, timeouts: { lock: 60 } },
+    all: { hooks: { beforeStop: [HOOK] }, timeouts: { lock: 60 } },
 } as const;
 const FORMS = [
     { subject: "a pool's dropped hosts", plain: false, pool: "w1" },

@@ -56,7 +56,7 @@ const ROLLOUTS = {
     "controllers with new names": { start: THREE, edit: { cp: "c4 c5 c6" }, ...ALL_CONTROLLERS },
     "only controller": { start: ONE, edit: { cp: "c1=c4" }, oldHosts: "c1", newHosts: "c4" },
     "control plane": {
-        start: { ...THREE, plain: false, all: { defaults: "v1" } },
+        start: { ...THREE, plain: false },
         edit: { cp: "c4 c5 c6" },
         ...ALL_CONTROLLERS,
     },

@@ -15,13 +15,12 @@ interface Edit {
     readonly hosts?: Readonly<Record<string, string>>;
     readonly nodes?: string;
     readonly all?: SharedInputs;
-    readonly isV1?: boolean;
     readonly hasPrivateAddress?: boolean;
 }
 
 /** The workers come first, so that they see the controllers' new names before Pulumi has shown the controllers. */
 function program(scene: Scene, edit: Edit): Partial<SceneProgram> {
-    const { hosts = {}, nodes = NODES, all, isV1 = true, hasPrivateAddress = true } = edit;
+    const { hosts = {}, nodes = NODES, all, hasPrivateAddress = true } = edit;
     const addressOf = (name: string): string => scene.sim.getHost(name).address;
     const hostOf = (name: string): string => hosts[name] ?? addressOf(name);
     const controllers = namesIn(nodes).filter((name) => name.startsWith("c"));
@@ -31,7 +30,6 @@ function program(scene: Scene, edit: Edit): Partial<SceneProgram> {
             const argsOf = (name: string) => ({
                 ...shared,
                 ...all,
-                ...(isV1 && ({ defaults: "v1" } as const)),
                 ...(hasPrivateAddress && { privateAddress: addressOf(name) }),
                 cluster: { controllers: controllers.map(hostOf) },
                 host: hostOf(name),
@@ -112,7 +110,7 @@ describeScenes("a new `host` for the same machine", __filename, [
     },
     {
         title: "is stored for the keys of components",
-        start: { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, plane: { defaults: "v1" } },
+        start: { cp: "c1 c2 c3", pools: { pool: "w1 w2" } },
         async play(scene) {
             for (const suffix of ["a", "b"]) {
                 const per = Object.entries(publish(scene, suffix)).map(
@@ -181,18 +179,6 @@ describeScenes("a new `host` for the same machine", __filename, [
             assert.deepEqual(scene.erased, ["w2"]);
             await scene.up(edit);
             assert.deepEqual(scene.erased, ["w2", "w1"]);
-        },
-    },
-    {
-        title: 'is refused without "v1" if the old address is gone, with advice that works',
-        start: START,
-        async play(scene) {
-            await scene.up(program(scene, { hosts: publish(scene, "a") }));
-            await scene.up(program(scene, { hosts: publish(scene, "a"), isV1: false }));
-            const hosts = publish(scene, "b");
-            const errors = await scene.tryUp(program(scene, { hosts, isV1: false }));
-            assert.match(errors, /is the same machine as .*Set `defaults: "v1"`/s);
-            await moveInPlace(scene, program(scene, { hosts }));
         },
     },
 ]);

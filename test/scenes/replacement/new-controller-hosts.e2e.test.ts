@@ -6,7 +6,7 @@ import { describeEngine } from "../e2e/scene";
 describeEngine("replacing every address in a control plane's list", (start) => {
     it("is checked by the preview, and takes one up", async () => {
         const scene = await start(["c2", "c3", "w1"], BALANCED);
-        const edit = { controllers: ["c1"], workers: ["w1"], plane: { defaults: "v1" } } as const;
+        const edit = { controllers: ["c1"], workers: ["w1"] } as const;
         await adopt(scene, edit);
         const program = programOf(scene, { ...edit, controllers: ["c2", "c3"] });
         const preview = await outputOf(scene, () => scene.engine.preview(program));

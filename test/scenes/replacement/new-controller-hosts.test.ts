@@ -5,7 +5,7 @@ import { isReset, type Scene } from "../../world/engine/scene";
 import { namesIn, type SceneProgram } from "../../world/engine/scene-program";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
-const START = { cp: "c1 c2", pools: { pool: "w1" }, all: { defaults: "v1" } } as const;
+const START = { cp: "c1 c2", pools: { pool: "w1" } } as const;
 const BOOTSTRAP = { bootstrap: true, k0s: { version: "v1.36.3+k0s.2" } };
 
 /** The scenes start with keyed hosts, so every resource of a list is new. */

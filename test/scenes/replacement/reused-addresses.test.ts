@@ -4,7 +4,7 @@ import type { Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const all = { defaults: "v1", onUnreachable: "remove-from-cluster" } as const;
+const all = { onUnreachable: "remove-from-cluster" } as const;
 const start = { cp: "c1 c2 c3", balancer: "spread", all, token: {} } as const;
 
 /** Terminates a machine, and gives its address to a blank one. */

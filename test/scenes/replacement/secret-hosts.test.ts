@@ -63,7 +63,7 @@ describeScenes("replacing nodes whose addresses are secrets", __filename, [
     })),
     {
         title: "a control plane's new list of hosts takes one run",
-        start: { ...START, plain: false, all: { defaults: "v1" } },
+        start: { ...START, plain: false },
         async play(scene) {
             const hosts = ["c4", "c5"].map((name) => scene.sim.getHost(name).address);
             await replace(scene, () => ({ plane: { hosts } }), "c4 c5 w1");

@@ -25,7 +25,7 @@ function workersFirst(scene: Scene, cp: string, pool: string): Partial<SceneProg
     return {
         declare: (shared) => {
             const cluster = { controllers: namesIn(cp).map(addressOf) };
-            const argsOf = (host: string) => ({ ...shared, defaults: "v1", cluster, host: addressOf(host) }) as const;
+            const argsOf = (host: string) => ({ ...shared, cluster, host: addressOf(host) }) as const;
             return [
                 ...resourcesIn(pool).map(({ name, host }) => new MkeWorkerNode(name, argsOf(host))),
                 ...resourcesIn(cp).map(
@@ -112,7 +112,7 @@ describeScenes("replacing plain controllers without a load balancer", __filename
             await scene.up({
                 declare: (inputs) => {
                     const cluster = { controllers: namesIn(NEW_HOSTS).map(addressOf) };
-                    const shared = { ...inputs, defaults: "v1", cluster } as const;
+                    const shared = { ...inputs, cluster } as const;
                     // The restart delays the controllers, as their attachments to a load balancer would.
                     const slow = new MkeWorkerNode("w2", { ...shared, host: addressOf("w2"), restartTriggers: [1] });
                     return [

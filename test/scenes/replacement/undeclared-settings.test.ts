@@ -288,7 +288,7 @@ describeScenes("a node's undeclared settings", __filename, [
         },
     },
     {
-        title: "stop the first removal again in a retry, although the other old worker still has the label",
+        title: "keep the shortest program's ingress in a replacement and its retry, although the other old worker still has the label",
         start: labelled,
         async play(scene) {
             const ingress = await addIngress(scene);
@@ -312,8 +312,8 @@ describeScenes("a node's undeclared settings", __filename, [
         },
     },
     {
-        title: 'only warn without `drain.protection: "strict"`',
-        start: { ...labelled, all: { drain: { protection: "standard" } } },
+        title: 'only warn under `drain.protection: "none"`',
+        start: { ...labelled, all: { drain: { protection: "none" } } },
         async play(scene) {
             await addIngress(scene);
             await scene.up(workers("w1=w3 w2=w4"));

@@ -36,7 +36,6 @@ function stackOn({ sim, engine }: EndToEndScene, nodes: Readonly<Record<string, 
                 return { name, host: sim.getHost(machine).address, inputs };
             });
             const shared = {
-                defaults: "v1",
                 connection: { ...sim.connectionArgs("c1"), dialErrorLimit: 1 },
                 cluster: { controllers: entries.filter(({ name }) => isController(name)).map(({ host }) => host) },
             } as const;

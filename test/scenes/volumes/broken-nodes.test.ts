@@ -1,4 +1,4 @@
-/** Under "strict", a local volume on a reachable host needs a rule or a permission, however broken its node is. */
+/** A local volume on a reachable host needs a rule or a permission, however broken its node is. */
 import assert from "node:assert/strict";
 import type { DrainArgs } from "pulumi-mke";
 import { makeNotReady } from "../../world/engine/brief-faults";
@@ -9,13 +9,14 @@ import { markerText } from "../../world/engine/queries";
 import type { Scene } from "../../world/engine/scene";
 import type { AppOptions } from "../../world/sim";
 
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const SHRUNK = { pools: { pool: "- w2" } };
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1"], volume: "local", readiness: "probe" };
 const PAIR: AppOptions = { ...DB, on: ["w1", "w2"] };
 const STAYS = /it stays in the cluster, because data .*\s+volume .*data-db-0.* exists only on Node/;
 const WAIVER = { env: { PULUMI_MKE_ACCEPT_DEGRADED: "w1" } };
 const MOVE = { rules: [{ namespace: "default", selector: "app=db", volumes: "move" }] } as const;
+const RECREATE = { rules: [{ selector: "app=db", volumes: "recreate", synced: "ready" }] } as const;
 
 const shrunkWith = (drain: DrainArgs) => ({ ...SHRUNK, all: { drain: { timeout: 30, ...drain } } });
 
@@ -29,11 +30,8 @@ async function stopK0s(scene: Scene, name = "w1", app = DB) {
 
 const PERMISSIONS: Record<string, DrainArgs> = {
     'a "discard" rule': { rules: [{ selector: "app=db", volumes: "discard" }] },
-    'a "recreate" rule': { rules: [{ selector: "app=db", volumes: "recreate", synced: "ready" }] },
-    "deleteLocalData: true": { deleteLocalData: true },
-    'deleteLocalData: "recreate"': { deleteLocalData: "recreate" },
+    'a "recreate" rule': RECREATE,
     'protection: "none"': { protection: "none" },
-    'protection: "standard"': { protection: "standard" },
 };
 
 describeScenes("a broken node with a local volume", __filename, [
@@ -68,7 +66,7 @@ describeScenes("a broken node with a local volume", __filename, [
         start,
         async play(scene) {
             await stopK0s(scene);
-            assert.match(await scene.tryUp(shrunkWith({ deleteLocalData: "recreate" })), /no other Node has a replica/);
+            assert.match(await scene.tryUp(shrunkWith(RECREATE)), /no other Node has a replica/);
             assert.deepEqual(scene.erased, []);
         },
     },
@@ -95,7 +93,7 @@ describeScenes("a broken node with a local volume", __filename, [
         start: { ...start, plain: true },
         async play(scene) {
             await stopK0s(scene, "w1", PAIR);
-            await scene.up({ per: { w1: { drain: { deleteLocalData: "recreate" } } } });
+            await scene.up({ per: { w1: { drain: RECREATE } } });
             await scene.up({ pools: { pool: "w2" } });
             assert.deepEqual(scene.erased, ["w1"]);
         },
@@ -138,7 +136,7 @@ describeScenes("a broken node with a local volume", __filename, [
     },
     {
         title: "is not asked about again once its member has left etcd",
-        start: { cp: "c1 c2 c3", all: start.all },
+        start: { cp: "c1 c2 c3" },
         async play(scene) {
             await stopK0s(scene, "c3", { ...DB, on: ["c3"] });
             scene.once(() => scene.sim.memberNames().length === 2, scene.kill);

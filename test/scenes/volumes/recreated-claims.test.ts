@@ -3,7 +3,7 @@ import { type App, type AppOptions, CLOUDNATIVE_PG, type SimEvent } from "../../
 import { isEviction, isReset, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const drain = { timeout: 150, protection: "strict", deleteLocalData: "recreate" } as const;
+const drain = { timeout: 150, rules: [{ volumes: "recreate", synced: "ready" }] } as const;
 const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2 w3" }, all: { drain } } as const;
 const REPLACED = { pools: { pool: "w4 w5 w6" } };
 const OLD = ["w1", "w2", "w3"];
@@ -30,7 +30,7 @@ function servingAtResets(scene: Scene, app: App): number[] {
     return counts;
 }
 
-describeScenes('drain.deleteLocalData: "recreate"', __filename, [
+describeScenes('a "recreate" rule', __filename, [
     ...Object.entries({ "a StatefulSet": DB, "an operator's database": PG }).flatMap(([what, options]) => [
         {
             title: `moves ${what} one replica at a time, whatever drain.concurrency is`,
@@ -66,7 +66,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
     },
     {
         title: "deletes no second claim while the first copy does not start",
-        start: { ...start, all: { drain: { ...drain, protection: "standard" } } },
+        start,
         async play(scene) {
             const db = scene.apps.add(DB);
             for (const name of NEW) scene.sim.getHost(name).missingImages.add("db");
@@ -115,8 +115,8 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         },
     },
     {
-        title: "never deletes the claim of a single replica, even in a shrink under the default",
-        start: { ...start, all: { drain: { deleteLocalData: "recreate" } } },
+        title: "never deletes the claim of a single replica in a shrink",
+        start,
         async play(scene) {
             const db = scene.apps.add({ ...DB, on: ["w3"] });
             assert.match(await scene.tryUp({ pools: { pool: "w1 w2" } }), /no other Node has a replica/);
@@ -164,10 +164,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
             const db = scene.apps.add(DB);
             scene.once(isEviction, scene.kill);
             await scene.tryUp(REPLACED);
-            assert.match(
-                await scene.tryUp({ ...REPLACED, all: { drain: { protection: "strict" } } }),
-                /exists only on/,
-            );
+            assert.match(await scene.tryUp({ ...REPLACED, all: { drain: {} } }), /exists only on/);
             await scene.wait(60);
             assert.deepEqual([scene.sim.events.filter(isClaimDeletion), db.serving], [[], 3]);
         },

@@ -5,7 +5,7 @@ import type { App, AppOptions } from "../../world/sim";
 import { advisedOverride, describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
 const drain = { timeout: 60, rules: [{ selector: "app=db", volumes: "move" }] } as const;
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1", drain } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { drain } } as const;
 const REPLACED = { pools: { pool: "w4 w2" } };
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" };
 

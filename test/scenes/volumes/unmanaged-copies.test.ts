@@ -23,8 +23,8 @@ async function addDatabase(scene: Scene): Promise<App> {
 
 describeScenes("replicas that are recreated beside unmanaged Nodes", __filename, [
     {
-        title: "cause a warning for each copy that lands there",
-        start,
+        title: 'cause a warning for each copy that lands there under drain.protection: "none"',
+        start: { ...start, all: { drain: { rules, protection: "none" } } },
         async play(scene) {
             await addDatabase(scene);
             await scene.up(REPLACED);
@@ -33,16 +33,15 @@ describeScenes("replicas that are recreated beside unmanaged Nodes", __filename,
         },
     },
     {
-        title: "keep one copy in the stack under strict protection, and the advised rule finishes the run",
+        title: "keep one copy in the stack, and the advised rule finishes the run",
         start,
         async play(scene) {
             const db = await addDatabase(scene);
-            const strict = { ...REPLACED, plane: { defaults: "v1" } } as const;
             assert.match(
-                await scene.tryUp(strict),
+                await scene.tryUp(REPLACED),
                 /all copies could end up on Nodes that no stack manages.*volumes: "move"/s,
             );
-            await scene.up({ ...strict, all: { drain: { rules: [{ volumes: "move" }, ...rules] } } });
+            await scene.up({ ...REPLACED, all: { drain: { rules: [{ volumes: "move" }, ...rules] } } });
             assert.match(db.nodes.join(), /^w1,w[56]$/);
         },
     },

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { type AppOptions, ZONE } from "../../world/sim/apps/manifests";
-import { isCordon, isReset, type Scene } from "../../world/engine/scene";
+import { isCordon, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
 const drain = { timeout: 40 };
 const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { drain } };
 const REPLACED = { pools: { pool: "w3 w4" } };
 const SHRUNK = { pools: { pool: "w1" } };
-const DISCARDING = { ...REPLACED, all: { drain: { ...drain, deleteLocalData: true } } };
+const ONLY_ON_W2 = /pod default\/db-0, StatefulSet default\/db\) exists only on Node w2/;
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1", "w2"], volume: "local", readiness: "probe" };
 const STORAGE: AppOptions = { ...DB, volume: "hostPath", budget: { minAvailable: 2 } };
 
@@ -57,13 +57,13 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
-        title: "does not advise drain.deleteLocalData for a single replica",
+        title: "advises a move, and no recreation, for a single replica",
         start,
         async play(scene) {
             scene.apps.add({ ...DB, replicas: 1 });
             const error = await scene.tryUp(REPLACED);
             assert.match(error, /volumes: "move"/);
-            assert.doesNotMatch(error, /deleteLocalData/);
+            assert.doesNotMatch(error, /recreate/);
         },
     },
     {
@@ -75,45 +75,15 @@ describeScenes("data on a node that leaves", __filename, [
             scene.apps.add({ ...DB, name: "queue", volume: "zonal" });
             const error = await scene.tryUp(REPLACED);
             assert.match(error, /volumes: "move".*\nAdd a node/);
-            assert.doesNotMatch(error, /deleteLocalData/);
         },
     },
     {
-        title: "is given up one replica at a time with drain.deleteLocalData",
-        start,
-        async play(scene) {
-            const db = scene.apps.add({ ...DB, startSeconds: 20 });
-            scene.on((event) => isReset(event) && db.deleteClaim(`data-db-${event.host === "w1" ? 0 : 1}`));
-            await scene.up(DISCARDING);
-            assert.deepEqual([db.minServing, db.serving], [1, 2]);
-        },
-    },
-    {
-        title: "is given up one replica at a time in spite of drain.concurrency",
-        start: { ...start, all: { drain: { ...drain, deleteLocalData: true, concurrency: 2 } } },
-        async play(scene) {
-            const db = scene.apps.add({ ...DB, startSeconds: 20 });
-            scene.on((event) => isReset(event) && db.deleteClaim(`data-db-${event.host === "w1" ? 0 : 1}`));
-            await scene.up(REPLACED);
-            assert.deepEqual([db.minServing, db.serving], [1, 2]);
-        },
-    },
-    {
-        title: "keeps its last replica in spite of drain.deleteLocalData, if the other does not resynchronise",
-        start,
-        async play(scene) {
-            const db = scene.apps.add(DB);
-            for (const run of [1, 2])
-                assert.match(await scene.tryUp(DISCARDING), /its peers are missing or not Ready/, `run ${run}`);
-            assert.deepEqual([db.serving, scene.erased.length], [1, 1]);
-        },
-    },
-    {
-        title: "is kept in spite of drain.deleteLocalData if no replica runs on another node",
+        title: 'is kept in spite of a "recreate" rule if no replica runs on another node',
         start,
         async play(scene) {
             scene.apps.add({ ...DB, on: ["w1", "w1"] });
-            assert.match(await scene.tryUp(DISCARDING), /no other Node has a replica/);
+            const all = { drain: { ...drain, rules: [{ volumes: "recreate", synced: "ready" }] } } as const;
+            assert.match(await scene.tryUp({ ...REPLACED, all }), /no other Node has a replica/);
         },
     },
     {
@@ -128,12 +98,33 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
-        title: "is named in a warning in a shrink",
+        title: "stops the shrink of the shortest program, in the preview and in `up`, if it is a database's only volume",
+        start: { plain: true, cp: "c1", pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, on: ["w2"] });
+            assert.match(await scene.preview(SHRUNK), ONLY_ON_W2);
+            assert.match(await scene.tryUp(SHRUNK), ONLY_ON_W2);
+            assert.deepEqual([scene.erased, db.minServing], [[], 1]);
+        },
+    },
+    {
+        title: 'is kept in spite of drain.onFailure: "continue", as is a pod that its budget holds',
+        start: { ...start, all: { drain: { ...drain, onFailure: "continue" } } },
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, on: ["w2"] });
+            assert.match(await scene.tryUp(SHRUNK), ONLY_ON_W2);
+            const web = scene.apps.add({ name: "web", on: ["w1", "w2"], budget: { minAvailable: 2 } });
+            assert.match(await scene.tryUp({ pools: { pool: "- w2" } }), /it still runs default\/web-/);
+            assert.deepEqual([scene.erased, db.minServing, web.minServing], [[], 1, 2]);
+        },
+    },
+    {
+        title: 'is named in a warning in a shrink under drain.protection: "none"',
         start,
         async play(scene) {
-            scene.apps.add(DB);
-            await scene.up(SHRUNK);
-            assert.match(scene.warnings, /pod default\/db-1, StatefulSet default\/db\) exists only on Node w2/);
+            scene.apps.add({ ...DB, on: ["w2"] });
+            await scene.up({ ...SHRUNK, all: { drain: { ...drain, protection: "none" } } });
+            assert.match(scene.warnings, ONLY_ON_W2);
         },
     },
     {
@@ -155,7 +146,7 @@ describeScenes("data on a node that leaves", __filename, [
             assert.equal(await scene.destroy(), "");
         },
     },
-    ...[{ onFailure: "continue" as const }, { deleteBlockedPodsAfter: 10 }].map((permission) => ({
+    ...[{ protection: "none" as const }, { deleteBlockedPodsAfter: 10 }].map((permission) => ({
         title: `is kept while a budget holds its pod, until the program specifies ${JSON.stringify(permission)}`,
         start,
         async play(scene: Scene) {
@@ -166,13 +157,4 @@ describeScenes("data on a node that leaves", __filename, [
             assert.deepEqual(scene.erased, ["w2"]);
         },
     })),
-    {
-        title: "is not assumed for a held pod without volumes",
-        start,
-        async play(scene) {
-            scene.apps.add({ name: "web", on: ["w1", "w2"], budget: { minAvailable: 2 } });
-            await scene.up(SHRUNK);
-            assert.match(scene.warnings, /removing the node anyway/);
-        },
-    },
 ]);

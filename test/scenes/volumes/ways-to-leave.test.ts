@@ -1,6 +1,6 @@
 /** Every way in which a node can leave, against a local volume: each moves the data, refuses, or has the user's permission. */
 import assert from "node:assert/strict";
-import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
+import { MkeControllerNode, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import { Cluster, type ClusterComponentArgs } from "../../../sdk/plugin/cluster";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
@@ -36,18 +36,11 @@ const workersOnly: Declare = (shared, hosts) => {
     return Object.values(new MkeWorkerPool("pool", { ...shared, cluster, hosts: hosts("pool") }).nodes);
 };
 
-const copiedCluster: Declare = ({ defaults: _, ...shared }, hosts) => {
-    const cp = new MkeControlPlane("cp", { ...shared, defaults: "v1", role: "controller", hosts: hosts("cp") });
-    const cluster = { controllers: cp.cluster.controllers, connection: shared.connection ?? {} };
-    const pool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: hosts("pool") });
-    return [...Object.values(cp.nodes), ...Object.values(pool.nodes)];
-};
-
-const clusterComponent: Declare = ({ connection, defaults, ...shared }, hosts) => {
+const clusterComponent: Declare = ({ connection, ...shared }, hosts) => {
     const entriesOf = (name: string) =>
         Object.fromEntries(Object.entries(hosts(name)).map(([key, host]) => [key, { host }]));
     const controlPlane = { role: "controller", onDestroy: "reset", hosts: entriesOf("cp") };
-    const args = { connection, defaults, controlPlane, pools: { pool: { ...shared, hosts: entriesOf("pool") } } };
+    const args = { connection, controlPlane, pools: { pool: { ...shared, hosts: entriesOf("pool") } } };
     return new Cluster("prod", args as ClusterComponentArgs, {}).nodes;
 };
 
@@ -78,7 +71,6 @@ const WAYS: Record<string, Way> = {
     "a deleted pool": { leave: (scene) => scene.tryUp({ pools: { green: "w3" } }) },
     "a deleted plain resource": { start: { declare: plainResources }, leave: shrink },
     "a shrink of mke.Cluster": { start: { declare: clusterComponent }, leave: shrink },
-    "a shrink of a pool with a copy of the cluster output": { start: { declare: copiedCluster }, leave: shrink },
     "a shrink in a stack of workers": { start: { declare: workersOnly }, leave: shrink },
     "up --target of a dropped host": { leave: (scene) => scene.tryUp(SHRUNK, TARGET) },
     "up --target of a replaced host": { leave: (scene) => scene.tryUp(REPLACED, TARGET) },
@@ -178,10 +170,7 @@ const WAYS: Record<string, Way> = {
 
 function toScene(title: string, way: Way, hasRule: boolean): SceneCase {
     const outcome = (way.outcomes ?? (["moved", "refused"] as const))[hasRule ? 0 : 1];
-    const all = {
-        defaults: "v1",
-        drain: { timeout: 60, rules: hasRule ? [{ volumes: "move" } as const] : [] },
-    } as const;
+    const all = { drain: { timeout: 60, rules: hasRule ? [{ volumes: "move" } as const] : [] } };
     return {
         title: `${title}, ${hasRule ? "with" : "without"} a rule: ${outcome}`,
         start: {

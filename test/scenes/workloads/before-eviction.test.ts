@@ -8,7 +8,7 @@ import { launchUnmanaged } from "../../world/sim";
 import type { App } from "../../world/sim/apps/app";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
 
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const ONE = { ...start, pools: { pool: "w1" } };
 const all = { drain: { timeout: 20 } };
 const REPLACE_BOTH = { pools: { pool: "w3 w4" }, all };
@@ -120,15 +120,15 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
-        title: 'only warn of a pinned pod under "standard", whose run does not wait hours for it',
-        start: { ...start, all: { defaults: "v1", drain: { protection: "standard" } } },
+        title: 'only warn of a pinned pod under drain.protection: "none", whose run does not wait hours for it',
+        start: { ...start, all: { drain: { protection: "none" } } },
         async play(scene) {
             await setNodeName(scene, scene.apps.add({ name: "vpn", on: ["w1"] }), "w1");
             const edit = { pools: REPLACE_W1.pools };
             assert.equal(await scene.preview(edit), "");
             assert.match(scene.warnings, PINNED);
             const startedAt = scene.sim.now;
-            assert.match(await scene.tryUp(edit), /vpn/);
+            await scene.up(edit);
             assert.ok(scene.sim.now - startedAt < 1200);
         },
     },

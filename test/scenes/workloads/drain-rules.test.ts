@@ -7,16 +7,15 @@ import { type AppOptions, ARGO_WORKFLOW, CLOUDNATIVE_PG, HOSTNAME, RESOURCES } f
 import { ownedBy } from "../../world/sim/apps/manifests";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const STRICT = { timeout: 90, protection: "strict" } as const;
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { drain: STRICT } } as const;
+const DRAIN = { timeout: 90 };
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { drain: DRAIN } } as const;
 const SET = { kind: "StatefulSet", volume: "local" } as const;
 const DB: AppOptions = { ...SET, name: "db", on: ["w1", "w2"], readiness: "probe" };
-const LEGACY = { deleteLocalData: "recreate" } as const;
 const RECREATE: DrainRule = { volumes: "recreate", synced: "ready" };
 const SYNCED = ["test -e /synced/$NAMESPACE/$POD/$NODE"];
 const REBOOT = { args: { pool: { maintenance: { id: "1", reboot: "always" } } } } as const;
 
-const replacing = (drain: DrainArgs = {}) => ({ pools: { pool: "w4 w2" }, all: { drain: { ...STRICT, ...drain } } });
+const replacing = (drain: DrainArgs = {}) => ({ pools: { pool: "w4 w2" }, all: { drain: { ...DRAIN, ...drain } } });
 const custom = (kind: string) => ({ kind: "Custom", owner: { apiVersion: "example.com/v1", kind } }) as const;
 
 function printedRules(error: string): DrainRule[] {
@@ -38,15 +37,15 @@ describeScenes("drain.rules", __filename, [
             scene.apps.add({ ...DB, parent, on: ["w2"] });
             scene.apps.add({ ...SET, name: "unprobed", on: ["w1", "w2"] });
             scene.apps.add({ ...DB, name: "scaled", on: ["w2", "w1"] }).scale(1);
-            const error = await scene.tryUp(replacing(LEGACY));
+            const error = await scene.tryUp(replacing({ rules: [RECREATE] }));
             for (const reason of [
                 /backups[^;]*same containers/,
                 /unprobed[^;]*no readiness probe/,
                 /scaled-1[^;]*no pod uses it/,
             ])
                 assert.match(error, reason);
-            assert.doesNotMatch(error, /recreate|deleteLocalData/);
-            await scene.up(replacing({ ...LEGACY, rules: printedRules(error) }));
+            assert.doesNotMatch(error, /volumes: "recreate"/);
+            await scene.up(replacing({ rules: [...printedRules(error), RECREATE] }));
             assert.deepEqual([deletedClaims(scene), scene.erased], [[], ["w1"]]);
         },
     },
@@ -157,10 +156,7 @@ describeScenes("drain.rules", __filename, [
                 { selector: "app=pinned", pods: "release", order: 50 },
                 { namespace: "ci", pods: "wait" },
             ];
-            assert.match(
-                await scene.tryUp(replacing({ rules, timeout: 20, protection: "standard" })),
-                /has not finished/,
-            );
+            assert.match(await scene.tryUp(replacing({ rules, timeout: 20 })), /has not finished/);
             await scene.up(replacing({ rules, timeout: 300 }));
             assert.deepEqual(
                 [namesIn(scene, /pods\/([a-z]+)-.*eviction$/), job?.hasFinished],
@@ -239,12 +235,12 @@ describeScenes("drain.rules", __filename, [
     },
     {
         title: "forgets that an operator was stuck once it has created a pod",
-        start: { ...start, all: {} },
+        start,
         async play(scene) {
             const app = scene.apps.add({ ...custom("PodSet"), name: "brokers", on: ["w1", "w2", "w2"] });
             app.isStuck = true;
             scene.once(isReset, () => (app.isStuck = false));
-            await scene.up({ pools: { pool: "w4 w2" } });
+            await scene.up(replacing(), { env: { PULUMI_MKE_ACCEPT_DEGRADED: "w1" } });
             app.scale(2);
             await scene.up({ pools: { pool: "w4 w5" } });
             assert.equal(scene.warnings, "");
@@ -259,15 +255,15 @@ describeScenes("drain.rules", __filename, [
             store.update(RESOURCES.storageClasses, "simulated", (object) =>
                 Object.assign(object, { provisioner: "kubernetes.io/no-provisioner" }),
             );
-            assert.match(await scene.tryUp(replacing({ ...LEGACY, timeout: 10 })), /no Available volume/);
+            assert.match(await scene.tryUp(replacing({ rules: [RECREATE], timeout: 10 })), /no Available volume/);
             assert.deepEqual(deletedClaims(scene), []);
             const spec = { storageClassName: "simulated", hostPath: { path: "/spare" } };
             store.create(RESOURCES.volumes, { metadata: { name: "spare" }, spec, status: { phase: "Available" } });
-            await scene.up(replacing(LEGACY));
+            await scene.up(replacing({ rules: [RECREATE] }));
         },
     },
     {
-        title: "deletes an instance's network claim with its local one, but only under a rule",
+        title: "deletes an instance's network claim with its local one",
         start,
         async play(scene) {
             const { store } = scene.sim.cluster;
@@ -281,7 +277,6 @@ describeScenes("drain.rules", __filename, [
                 ({ spec }) => (spec?.["volumes"] as unknown[]).push(volume),
                 "default",
             );
-            assert.match(await scene.tryUp(replacing(LEGACY)), /also has the claim default\/pg-1-wal/);
             await scene.up(replacing({ rules: [RECREATE] }));
             assert.deepEqual(deletedClaims(scene), ["pg-1-wal", "pg-1"]);
         },

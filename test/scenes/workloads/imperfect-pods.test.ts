@@ -4,7 +4,7 @@ import { launchUnmanaged } from "../../world/sim";
 import { RESOURCES } from "../../world/sim/model/store";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
-const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, all: { defaults: "v1" } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const DROP = { pools: { pool: "w1" } };
 const REPLACE = { pools: { pool: "w1 w4" } };
 const REBOOT = { per: { w2: { maintenance: { id: "1", reboot: "always" } } } } as const;

@@ -138,31 +138,6 @@ describeScenes("the rules that a deleted resource inherits", __filename, [
         },
     },
     {
-        title: "inherits no move for a volume that only causes a warning",
-        start: components,
-        async play(scene) {
-            scene.apps.add(DB);
-            await scene.up({ pools: { other: "w2" }, all: withRules(MOVE) });
-            assert.match(scene.warnings, /the removal strands data\s+.*\s+.*"move" rule is ignored/);
-        },
-    },
-    {
-        title: "warns that a standard shrink ignores the new rule, with advice that works",
-        start: { ...start, all: { drain: { protection: "standard" } } },
-        async play(scene) {
-            const db = scene.apps.add(DB);
-            const standard = { drain: { protection: "standard" as const, rules: [MOVE] } };
-            assert.equal(await scene.preview({ ...WITHOUT_W1, args: { pool: standard } }), "");
-            assert.match(
-                scene.warnings,
-                /rule is ignored.*\n.*set `drain.protection: "strict"` on a worker that remains/,
-            );
-            const strict = { drain: { ...standard.drain, protection: "strict" as const } };
-            await scene.up({ ...WITHOUT_W1, args: { pool: standard }, per: { w3: strict } });
-            assertMoved(scene, db);
-        },
-    },
-    {
         title: "previews a targeted run with the rules of the workers that it selects",
         start,
         async play(scene) {

@@ -3,13 +3,8 @@ import { type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } fro
 import { BALANCER_HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
-const standard = {
-    cp: "c1",
-    role: "controller",
-    pools: { pool: "w1 w2 w3" },
-    all: { drain: { timeout: 100 } },
-} as const;
-const strict = { ...standard, all: { drain: { timeout: 100, protection: "strict" } } } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2 w3" }, all: { drain: { timeout: 100 } } } as const;
+const UNPROTECTED = { ...start, all: { drain: { timeout: 100, protection: "none" } } } as const;
 const REPLACED = { pools: { pool: "w4 w5 w6" } };
 const SHRUNK = { pools: { pool: "w1 w2" } };
 const BOTH_POOLS = { pools: { pool: "w1 w2 w3", green: "w4 w5 w6" } };
@@ -19,6 +14,8 @@ const OLD = ["w1", "w2", "w3"];
 const NEW = ["w4", "w5", "w6"];
 const DB: AppOptions = { name: "db", kind: "StatefulSet", on: OLD, antiAffinity: true, volume: "local" };
 const STUCK: AppOptions = { ...CLOUDNATIVE_PG, name: "pg", on: OLD, volume: "network" };
+const BARE_METAL = { "node.kubernetes.io/instance-type": "m5.metal" };
+const NO_POD = /pg has 2 of 3 .*no new pod/;
 
 function addStuckDatabase(scene: Scene) {
     const pg = scene.apps.add(STUCK);
@@ -26,10 +23,14 @@ function addStuckDatabase(scene: Scene) {
     return pg;
 }
 
+function rebooted({ sim }: Scene): string[] {
+    return sim.events.flatMap(({ detail, host = "" }) => (detail === "reboot" ? host : [])).sort();
+}
+
 describeScenes("drain.protection", __filename, [
     {
-        title: "strict keeps local volumes in a two-run replacement, until the advised override",
-        start: strict,
+        title: "keeps local volumes in a two-run replacement, until the advised override",
+        start,
         async play(scene) {
             const db = scene.apps.add(DB);
             await scene.up(BOTH_POOLS);
@@ -41,26 +42,28 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict on a remaining pool also protects a dropped pool that never stored it",
-        start: standard,
+        title: 'protects a dropped pool that has stored "none", unless the remaining pools waive protection too',
+        start: UNPROTECTED,
         async play(scene) {
             scene.apps.add(DB);
             await scene.up(BOTH_POOLS);
-            assert.match(await scene.tryUp({ ...GREEN, args: { green: strict.all } }), /exists only on Node/);
+            assert.match(await scene.tryUp({ ...GREEN, args: { green: start.all } }), /exists only on Node/);
             assert.deepEqual(scene.erased, []);
+            await scene.up(GREEN);
+            assert.deepEqual(scene.erased.sort(), OLD);
         },
     },
     {
-        title: "strict stays with a dropped pool if the remaining pools waive protection",
-        start: strict,
+        title: "stays with a dropped pool if the remaining pools waive protection",
+        start,
         async play(scene) {
             scene.apps.add(DB);
             assert.match(await scene.tryUp({ ...GREEN, all: { drain: { protection: "none" } } }), /exists only on/);
         },
     },
     {
-        title: "strict stops a shrink whose evicted pods do not start, and none permits it",
-        start: strict,
+        title: 'stops a shrink whose evicted pods do not start, and "none" permits it',
+        start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w3", "w3"] });
             for (const name of ["w1", "w2"]) scene.sim.getHost(name).missingImages.add("web");
@@ -71,8 +74,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict keeps a pod that its budget holds, and a pod without an owner",
-        start: strict,
+        title: "keeps a pod that its budget holds, and a pod without an owner",
+        start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: OLD, budget: { minAvailable: 3 } });
             assert.match(await scene.tryUp(SHRUNK), /The node stays, because it still runs default\/web-/);
@@ -87,8 +90,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict only warns about replicas that outnumber the remaining Nodes, while their budget holds",
-        start: strict,
+        title: "only warns about replicas that outnumber the remaining Nodes, while their budget holds",
+        start,
         async play(scene) {
             scene.apps.add({ name: "web", on: OLD, antiAffinity: true, budget: { minAvailable: 2 } });
             await scene.up(SHRUNK);
@@ -97,8 +100,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "standard stops a replacement by fewer Nodes than the anti-affine replicas need",
-        start: standard,
+        title: "stops a replacement by fewer Nodes than the anti-affine replicas need",
+        start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: OLD, antiAffinity: true });
             assert.match(await scene.tryUp({ pools: { green: "w4 w5" } }), /web has 2 of 3/);
@@ -107,8 +110,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "standard awaits a single replica that is restarting when its node's turn comes",
-        start: standard,
+        title: "awaits a single replica that is restarting when its node's turn comes",
+        start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1"], startSeconds: 60, nodeSelector: { web: "true" } });
             for (const name of ["w1", "w4"]) scene.apps.label(name, { web: "true" });
@@ -118,8 +121,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict keeps the last Ready replica while its sibling fails on the node that would take over",
-        start: strict,
+        title: "keeps the last Ready replica while its sibling fails on the node that would take over",
+        start,
         async play(scene) {
             for (const name of ["w1", "w2"]) scene.sim.getHost(name).missingImages.add("web");
             const web = scene.apps.add({ name: "web", on: ["w3", "w1"] });
@@ -131,18 +134,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict erases nothing if an operator creates no pod",
-        start: strict,
-        async play(scene) {
-            const pg = addStuckDatabase(scene);
-            for (const run of [1, 2])
-                assert.match(await scene.tryUp(REPLACED), /pg has 2 of 3 .*no new pod/, `run ${run}`);
-            assert.deepEqual([scene.erased, pg.serving], [[], 2]);
-        },
-    },
-    {
-        title: "strict keeps a stuck operator's other pods after the user has accepted the loss of one node",
-        start: strict,
+        title: "keeps a stuck operator's other pods after the user has accepted the loss of one node",
+        start,
         async play(scene) {
             const pg = addStuckDatabase(scene);
             const error = await scene.tryUp(REPLACED, advisedOverride(await scene.tryUp(REPLACED)));
@@ -150,15 +143,21 @@ describeScenes("drain.protection", __filename, [
             assert.deepEqual([scene.erased.length, pg.serving], [1, 2]);
         },
     },
-    ...Object.entries({ replacement: REPLACED, reboot: REBOOT }).map(([what, change]) => ({
-        title: `standard stops a ${what} before a stuck operator's second pod, also hours later, until the operator works`,
-        start: standard,
+    ...(
+        [
+            ["a replacement", start, REPLACED, NO_POD],
+            ["a reboot", start, REBOOT, NO_POD],
+            ['a reboot under "none"', UNPROTECTED, REBOOT, /since an earlier drain, and would lose pg-\d too/],
+        ] as const
+    ).map(([what, program, change, refusal]) => ({
+        title: `stops ${what} before a stuck operator's second pod, also hours later, until the operator works`,
+        start: program,
         async play(scene: Scene) {
             const pg = addStuckDatabase(scene);
-            assert.match(await scene.tryUp(change), /since an earlier drain, and would lose pg-\d too/);
+            assert.match(await scene.tryUp(change), refusal);
             await scene.wait(4000);
-            assert.match(await scene.tryUp(change), /since an earlier drain/);
-            assert.equal(pg.serving, 2);
+            assert.match(await scene.tryUp(change), refusal);
+            assert.deepEqual([scene.erased, pg.serving], [[], 2]);
             pg.isStuck = false;
             await scene.wait(60);
             await scene.up(change);
@@ -167,17 +166,40 @@ describeScenes("drain.protection", __filename, [
         },
     })),
     {
-        title: "standard awaits virtual machines, whose owner is recreated with each pod",
-        start: standard,
+        title: '"none" lets a reboot pass an operator that creates no pod, and a last replica that fits no other Node',
+        start: UNPROTECTED,
         async play(scene) {
-            for (const name of OLD) scene.apps.label(name, { kvm: "true" });
+            scene.apps.add({ ...STUCK, on: ["w1"] }).isStuck = true;
+            scene.apps.label("w2", BARE_METAL);
+            const web = scene.apps.add({ name: "web", on: ["w2", "w2"], nodeSelector: BARE_METAL });
+            await scene.up(REBOOT);
+            assert.match(scene.warnings, /pg has 0 of 1 .*no new pod/);
+            assert.deepEqual([rebooted(scene), scene.usable, web.minServing, web.serving], [OLD, OLD, 0, 2]);
+        },
+    },
+    {
+        title: '"none" fails a reboot whose drain times out, but lets a removal continue',
+        start: UNPROTECTED,
+        async play(scene) {
+            const web = scene.apps.add({ name: "web", on: OLD, graceSeconds: 3600, shutdownSeconds: 3600 });
+            assert.match(await scene.tryUp(REBOOT), /draining on w1: gave up waiting.*\s+.*default\/web-/);
+            assert.deepEqual([rebooted(scene), scene.usable, web.minServing], [[], OLD, 2]);
+            await scene.up(SHRUNK);
+            assert.match(scene.warnings, /removing the node anyway/);
+        },
+    },
+    {
+        title: "awaits virtual machines, whose owner is recreated with each pod",
+        start,
+        async play(scene) {
+            for (const name of OLD) scene.apps.label(name, BARE_METAL);
             const machines = OLD.map((node) =>
                 scene.apps.add({
                     ...VIRTUAL_MACHINE,
                     name: `vm-${node}`,
                     on: [node],
                     cpu: 1.5,
-                    nodeSelector: { kvm: "true" },
+                    nodeSelector: BARE_METAL,
                 }),
             );
             assert.match(await scene.tryUp(REPLACED), /VirtualMachine default\/vm-w\d has 0 of 1/);
@@ -186,8 +208,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     ...(["localByName", "localCsi"] as const).map((volume) => ({
-        title: `standard keeps an unused volume of the kind ${volume}`,
-        start: standard,
+        title: `keeps an unused volume of the kind ${volume}`,
+        start,
         async play(scene: Scene) {
             scene.apps.add({ ...DB, on: ["w1"], volume }).scale(0);
             await scene.wait(30);
@@ -196,8 +218,8 @@ describeScenes("drain.protection", __filename, [
         },
     })),
     {
-        title: "standard keeps the Node in a delete-first replacement if its deletion would delete volumes",
-        start: standard,
+        title: "keeps the Node in a delete-first replacement if its deletion would delete volumes",
+        start,
         async play(scene) {
             const db = scene.apps.add({ ...DB, volume: "topolvm" });
             const volumeNames = () =>
@@ -211,8 +233,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "standard stops a shrink while a DaemonSet fails on all nodes that would take over",
-        start: standard,
+        title: "stops a shrink while a DaemonSet fails on all nodes that would take over",
+        start,
         async play(scene) {
             scene.apps.add({ name: "agent", kind: "DaemonSet" });
             for (const name of NEW) scene.sim.getHost(name).missingImages.add("agent");
@@ -225,8 +247,8 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "standard asks again after hooks.beforeStop, and keeps a node whose workload has failed meanwhile",
-        start: { ...standard, args: { pool: { hooks: BALANCER_HOOKS } } },
+        title: "asks again after hooks.beforeStop, and keeps a node whose workload has failed meanwhile",
+        start: { ...start, args: { pool: { hooks: BALANCER_HOOKS } } },
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1"] });
             scene.once(ran("sleep 30"), () => {
@@ -238,10 +260,10 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
-        title: "strict lets a dead node leave, and destroy finish",
+        title: "lets a dead node leave, and destroy finish",
         start: {
-            ...strict,
-            all: { ...strict.all, onUnreachable: "remove-from-cluster" },
+            ...start,
+            all: { ...start.all, onUnreachable: "remove-from-cluster" },
             plane: { onDestroy: "reset" },
         },
         async play(scene) {
@@ -256,25 +278,12 @@ describeScenes("drain.protection", __filename, [
     },
     {
         title: "gives the nodes behind a refusal one line each, without a runbook link",
-        start: standard,
+        start,
         async play(scene) {
             scene.apps.add(DB);
             await scene.tryUp(REPLACED);
             const errors = scene.outcomes.flatMap(({ error }) => error?.message ?? []);
             assert.deepEqual(errors.map((message) => message.includes("\n")).sort(), [false, false, true]);
-        },
-    },
-    {
-        title: "is named in the ERASED line of a shrink only under the default",
-        start: standard,
-        async play(scene) {
-            await scene.up(SHRUNK);
-            assert.match(
-                scene.log.join("\n"),
-                /ERASED\n +Persistent volumes there are not protected unless `drain.protection`/,
-            );
-            await scene.up({ ...strict, pools: { pool: "w1" } });
-            assert.match(scene.log.join("\n"), /ERASED$/m);
         },
     },
 ]);

@@ -175,15 +175,6 @@ describeScenes("pulling images before a drain", __filename, [
             );
         },
     },
-    {
-        title: 'does not happen without "v1"',
-        start: { ...start, plain: false },
-        async play(scene) {
-            scene.apps.add(DB);
-            await scene.up(REPLACED);
-            assert.deepEqual(createdPullPods(scene), []);
-        },
-    },
     ...Object.entries(ADMISSIONS).map(([what, admit]) => ({
         title: `is skipped without a warning if admission ${what}`,
         start,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { HOSTNAME } from "../../world/sim/apps/manifests";
+import { type AppOptions, HOSTNAME } from "../../world/sim/apps/manifests";
 import { BALANCER_HOOKS, isEviction, isReset, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
@@ -8,11 +8,17 @@ const REPLACED = { pools: { pool: "w3 w4" } };
 const REBOOT = { args: { pool: { maintenance: { id: "1", reboot: "always" as const } } } };
 const IN_PLACE = { args: { pool: { dataDir: "/srv/k0s" } } };
 const WEB = { name: "web", on: ["w1", "w2"], startSeconds: 40 };
-
 /** A Deployment that fits only the old workers, with one replica on each. */
 function pinnedToOld(scene: Scene) {
     for (const name of ["w1", "w2"]) scene.apps.label(name, { disk: "ssd" });
     return scene.apps.add({ ...WEB, antiAffinity: true, nodeSelector: { disk: "ssd" } });
+}
+
+/** A Deployment that cannot start on the new workers, which no check before the drain can foresee. */
+function failingOnNew(scene: Scene, options: Partial<AppOptions> = {}) {
+    const app = scene.apps.add({ ...WEB, antiAffinity: true, ...options });
+    for (const name of ["w3", "w4"]) scene.sim.getHost(name).missingImages.add(app.options.name);
+    return app;
 }
 
 describeScenes("the workloads of a drained node", __filename, [
@@ -51,7 +57,7 @@ describeScenes("the workloads of a drained node", __filename, [
         title: "are not excused after a kill, and the retry returns the drained node to service",
         start,
         async play(scene) {
-            const web = pinnedToOld(scene);
+            const web = failingOnNew(scene);
             scene.once(isEviction, () => scene.sim.world.clock.after(20, scene.kill));
             await scene.tryUp(REPLACED);
             assert.match(await scene.tryUp(REPLACED), /web has 1 of 2/);
@@ -74,7 +80,7 @@ describeScenes("the workloads of a drained node", __filename, [
         title: "stop the retry of a replacement by another pool",
         start,
         async play(scene) {
-            pinnedToOld(scene);
+            failingOnNew(scene);
             for (const run of [1, 2])
                 assert.match(await scene.tryUp({ pools: { green: "w3 w4" } }), /web has 1 of 2/, `run ${run}`);
             assert.deepEqual(scene.erased, []);
@@ -123,14 +129,12 @@ describeScenes("the workloads of a drained node", __filename, [
         },
     },
     {
-        title: "stop a replacement if a pod that its budget has held finds no Node afterwards",
-        start,
+        title: "stop a replacement if a pod that was deleted against its budget does not start afterwards",
+        start: { ...start, all: { drain: { timeout: 100, deleteBlockedPodsAfter: 10 } } },
         async play(scene) {
-            const { options } = pinnedToOld(scene);
-            scene.apps.all.forEach((app) => app.delete());
-            const held = scene.apps.add({ ...options, name: "held", budget: { minAvailable: 2 } });
+            const held = failingOnNew(scene, { name: "held", budget: { minAvailable: 2 } });
             for (const run of [1, 2]) assert.match(await scene.tryUp(REPLACED), /held has 1 of 2/, `run ${run}`);
-            assert.equal(held.serving, 1);
+            assert.deepEqual([scene.erased, held.minServing], [[], 1]);
         },
     },
     {
@@ -154,12 +158,17 @@ describeScenes("the workloads of a drained node", __filename, [
         },
     },
     {
-        title: "do not hold a deleted pool back while another pool gets new machines",
-        start: { ...start, pools: { gpu: "w1 w2", pool: "w3" } },
+        title: "stop the removal of a deleted pool, whose nodes have no successors among another pool's new machines",
+        start: { ...start, pools: { gpu: "w1", pool: "w3" } },
         async play(scene) {
-            pinnedToOld(scene);
-            await scene.up({ pools: { pool: "w4 w5" } });
-            assert.deepEqual(scene.erased.sort(), ["w1", "w2", "w3"]);
+            scene.apps.label("w1", { gpu: "true" });
+            scene.apps.add({ ...WEB, on: ["w1"], nodeSelector: { gpu: "true" } });
+            const change = { pools: { pool: "w4 w5" } };
+            const error = await scene.tryUp(change);
+            assert.match(error, /default\/web/);
+            assert.doesNotMatch(error, /successor/);
+            await scene.up(change, advisedOverride(error));
+            assert.deepEqual(scene.erased.sort(), ["w1", "w3"]);
         },
     },
     {
@@ -177,8 +186,8 @@ describeScenes("the workloads of a drained node", __filename, [
         async play(scene) {
             scene.sim.hosts.forEach(({ missingImages }) => missingImages.add("failing"));
             scene.apps.add({ ...WEB, name: "failing" });
-            const scaled = pinnedToOld(scene);
-            const deleted = scene.apps.add({ ...scaled.options, name: "deleted" });
+            const scaled = failingOnNew(scene);
+            const deleted = failingOnNew(scene, { name: "deleted" });
             const rolling = scene.apps.add({ ...WEB, name: "rolling" });
             rolling.rollOut();
             scene.once(isEviction, () => {
@@ -220,7 +229,7 @@ describeScenes("the workloads of a drained node", __filename, [
             assert.deepEqual([scene.erased.length, web.minServing], [1, 1]);
         },
     },
-    ...[{ enabled: false }, { onFailure: "continue" as const }].map((drain) => ({
+    ...[{ protection: "none" as const }, { protection: "none" as const, enabled: false }].map((drain) => ({
         title: `do not stop a replacement with the drain settings ${JSON.stringify(drain)}`,
         start,
         async play(scene: Scene) {
