@@ -11,10 +11,7 @@ import { Checker } from "./checker";
 import { RETRY_SECONDS } from "./invariants/recovery";
 import type { PlantedFault } from "./planted-faults";
 import { TrialRandom } from "./random";
-import type { Protection } from "./workloads/intent";
 
-/** A killed run leaves its locks (Kubernetes Leases) behind. All of them have expired after this time. */
-export const LOCK_EXPIRY_SECONDS = 960;
 /** Every command must finish in this time, whatever it waits for. */
 const COMMAND_LIMIT_SECONDS = 4 * 3600;
 /** Passes a scene's log to standard output, which the soak searches for secrets. */
@@ -34,8 +31,6 @@ export interface TrialOptions {
      * learners and remove themselves.
      */
     readonly membershipProtocols?: readonly string[];
-    /** Used only by `--mode operator`. Default: chosen at random. */
-    readonly drainProtection?: Protection | undefined;
     /** Used only by `--mode days`: a regular expression that selects cells by title. */
     readonly only?: string | undefined;
     /** A deliberate bug in the provider, which the invariants must detect. */
@@ -51,11 +46,11 @@ export interface Report extends Pick<Trial, "trace" | "testedCases" | "adviceFol
 export type Mode = (options: TrialOptions) => Promise<Report>;
 
 /**
- * Returns whether a trial uses `defaults: "v1"` and tests recovery, in the modes that otherwise keep the older defaults.
- * The seed decides, so that the other seeds draw the same cases with and without this part.
+ * Returns whether a trial interrupts its edits, in the modes that otherwise would rarely or never do so. The seed decides,
+ * so that the other seeds draw the same cases with and without this part.
  */
-export function testsRecovery({ seed, planted }: TrialOptions): boolean {
-    return planted === undefined ? seed % 2 === 1 : planted.focus.testsRecovery === true;
+export function forcesInterruptions({ seed, planted }: TrialOptions): boolean {
+    return planted === undefined ? seed % 2 === 1 : planted.focus.forcesInterruptions === true;
 }
 
 /** Runs a scenario in a new simulation. A scenario that makes choices before the simulation starts passes its `random`. */

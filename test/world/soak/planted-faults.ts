@@ -2,7 +2,6 @@
 import type { Patch } from "../engine/simulated-process";
 import type { Change } from "./edits/node-programs";
 import type { ProgramSpec } from "./edits/program";
-import type { Protection } from "./workloads/intent";
 
 /** Narrows the random choices to the situation that exposes a bug, so that few operations are needed. */
 export interface Focus {
@@ -19,17 +18,15 @@ export interface Focus {
     /** A trigger kills or suspends the command instead of injecting a fault, and the trial ends with a recovery. */
     readonly interrupts?: true;
     /** Runs this mode instead of `--mode faults`. */
-    readonly mode?: "manifests" | "histories" | "undeclared";
+    readonly mode?: "manifests" | "histories" | "undeclared" | "operator";
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
     readonly edits?: RegExp;
-    /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
-    readonly protection?: Protection;
     /** Selects cells by title, and runs `--mode days` instead of `--mode faults`. */
     readonly days?: string;
     /** Selects the manual changes of `--mode days` from the table of drift. Default: none. */
     readonly drift?: RegExp;
-    /** Uses `defaults: "v1"`, kills runs and never refreshes. */
-    readonly testsRecovery?: true;
+    /** In `--mode operator` and `--mode slips`: interrupts the edits. */
+    readonly forcesInterruptions?: true;
     /** In `--mode operator`: previews every edit, and injects no fault. */
     readonly testsOneRun?: true;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
@@ -357,43 +354,43 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "an erasure overlooks local volumes",
         patches: [stub("decide/workloads/volumes", "strandedVolumes", "return [];")],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 553,
     },
     {
         title: "an erasure does not wait for evicted pods",
         patches: [stub("decide/workloads/recovery", "findShortfall", "return undefined;")],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 95,
     },
     {
         title: "an erasure cuts a grace period short",
         patches: [stub("stages/node/grace-periods", "allowGracePeriods", 'return "";')],
-        focus: { protection: "standard" },
+        focus: { mode: "operator" },
         seed: 716,
     },
     {
         title: "an erasure overlooks a DaemonSet that fails on the remaining nodes",
         patches: [stub("decide/workloads/losses", "daemonSetLosses", "return [];")],
-        focus: { protection: "standard" },
+        focus: { mode: "operator" },
         seed: 830,
     },
     {
         title: "a drain evicts the next pod of a stuck operator",
         patches: [stub("decide/workloads/losses", "nextPodLoss", "return undefined;")],
-        focus: { protection: "standard" },
+        focus: { mode: "operator" },
         seed: 494,
     },
     {
         title: "a drain evicts a pod that an ordered set cannot recreate",
         patches: [stub("decide/workloads/losses", "orderedSetLoss", "return undefined;")],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 768,
     },
     {
         title: "the claim of a last replica is deleted",
         patches: [stub("decide/workloads/replicas", "peerStatus", 'return "ready";')],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 330,
     },
     {
@@ -405,13 +402,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
                 'let totalBytes = 0; if (pass !== "live") return 0;',
             ),
         ],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 11,
     },
     {
         title: "a live preview checks nothing",
         patches: [stub("preview/live", "previewLive", "return;")],
-        focus: { protection: "strict" },
+        focus: { mode: "operator" },
         seed: 44,
     },
     {
@@ -419,7 +416,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: [
             stub("operations/reconcile/remove-node", "removeNode", "delete round.session.inputs.drain.inheritedMoves;"),
         ],
-        focus: { protection: "strict", testsOneRun: true },
+        focus: { mode: "operator", testsOneRun: true },
         seed: 56,
     },
     {
@@ -431,13 +428,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
                 "outputs = { ...outputs, drain: { ...outputs.drain, rules: undefined } };",
             ),
         ],
-        focus: { protection: "strict", testsOneRun: true },
+        focus: { mode: "operator", testsOneRun: true },
         seed: 16,
     },
     {
         title: "a plain up overlooks what a killed run has left",
         patches: [stub("operations/find-unfinished", "refreshIfUnfinished", "return undefined;")],
-        focus: { protection: "strict", testsRecovery: true },
+        focus: { mode: "operator", forcesInterruptions: true },
         seed: 25,
     },
     {

@@ -19,11 +19,16 @@ interface PlantedOptions {
     readonly only: string | undefined;
 }
 
-function modeFor({ protection, edits, days, mode }: Focus): Mode {
-    if (mode !== undefined)
-        return { manifests: manifestsMode, histories: historiesMode, undeclared: undeclaredMode }[mode];
+const FOCUSED_MODES = {
+    manifests: manifestsMode,
+    histories: historiesMode,
+    undeclared: undeclaredMode,
+    operator: operatorMode,
+} as const;
+
+function modeFor({ edits, days, mode }: Focus): Mode {
+    if (mode !== undefined) return FOCUSED_MODES[mode];
     if (days !== undefined) return (options) => daysMode({ ...options, only: days });
-    if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
     return edits === undefined ? faultsMode : plantedMistakesMode;
 }
 

@@ -18,7 +18,6 @@ const { values } = parseArgs({
         clusters: { type: "string" },
         lanes: { type: "string", default: "8" },
         eras: { type: "string", default: "" },
-        protection: { type: "string" },
         without: { type: "string", default: "" },
         log: { type: "string" },
         planted: { type: "boolean", default: false },
@@ -35,9 +34,7 @@ let leakedSecrets = 0;
 async function main(): Promise<boolean> {
     const mode = MODES.get(values.mode);
     if (mode === undefined) throw new Error(`--mode must be one of ${[...MODES.keys()].join(", ")}`);
-    const { protection, only } = values;
-    if (protection !== undefined && protection !== "strict" && protection !== "standard")
-        throw new Error("--protection must be strict or standard");
+    const { only } = values;
     const operations = parseWholeNumber("operations", values.operations);
     const clusters = values.clusters === undefined ? undefined : parseWholeNumber("clusters", values.clusters);
     const seed = values.seed === undefined ? undefined : parseWholeNumber("seed", values.seed, 0);
@@ -50,13 +47,7 @@ async function main(): Promise<boolean> {
     print(`soak: seed ${firstSeed}`);
     const totals = { operations: 0 };
     const skipped = new Set(parseList(values.without).map(Number));
-    const sharedOptions = {
-        totals,
-        skipped,
-        only,
-        membershipProtocols: parseList(values.eras),
-        drainProtection: protection,
-    } as const;
+    const sharedOptions = { totals, skipped, only, membershipProtocols: parseList(values.eras) } as const;
     const trials: { readonly options: TrialOptions; readonly report: Report }[] = [];
     // `Date` and `performance` follow virtual time, but `hrtime` stays real.
     const startNanoseconds = process.hrtime.bigint();
@@ -120,7 +111,6 @@ async function printMinimized(mode: Mode, options: TrialOptions, failure: Report
     if (skipped.size === 0) return;
     const flags = {
         mode: values.mode,
-        protection: values.protection,
         eras: values.eras,
         only: values.only && `'${values.only}'`,
         without: [...skipped].join(),

@@ -1,4 +1,4 @@
-/** The cluster of `--mode days`: three controllers with kubelets, three workers, `defaults: "v1"` and default timeouts. */
+/** The cluster of `--mode days`: three controllers with kubelets, three workers, and default timeouts. */
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { isCordon, isScript, type Matcher } from "../../engine/events";
 import { Scene, type SceneStart } from "../../engine/scene";
@@ -54,10 +54,7 @@ export class Day {
         readonly manualChange?: ManualChange,
     ) {
         const { controllers, workers } = variation;
-        this.start = withSetup(
-            { cp: controllers, pools: { pool: workers }, plane: { defaults: "v1" }, all: { timeouts: {} } },
-            variation,
-        );
+        this.start = withSetup({ cp: controllers, pools: { pool: workers }, all: { timeouts: {} } }, variation);
         if (variation.order !== undefined) trial.stack.shuffleCalls(variation.order);
         this.sim = trial.sim;
         // c1 creates the cluster and leads it, whatever its position in the program.
@@ -84,7 +81,7 @@ export class Day {
             budget: { maxUnavailable: 1 },
         });
         this.logAgent = this.apps.add({ name: "log-agent", kind: "DaemonSet" });
-        this.intent = new UserIntent(this.scene, "strict", kind, this.start);
+        this.intent = new UserIntent(this.scene, kind, this.start);
         this.losses = new LossInvariants(this.scene, this.intent, trial.checker);
         this.agreement = new PreviewAgreement(this.scene, trial);
     }
@@ -110,7 +107,7 @@ export function withoutComponents(program: SceneProgram): SceneProgram {
         const inputsOf = (entry: string | { host: string }) => (typeof entry === "string" ? { host: entry } : entry);
         const addresses = Object.values(hosts("cp")).map((entry) => inputsOf(entry).host);
         const cluster = { controllers: addresses, connection: shared.connection ?? {} };
-        const args = { defaults: "v1", ...shared, cluster } as const;
+        const args = { ...shared, cluster };
         const controllers = Object.entries(hosts("cp")).map(
             ([key, host]) =>
                 new MkeControllerNode(`cp-${key}`, { ...args, ...program.plane, cluster, ...inputsOf(host) }),

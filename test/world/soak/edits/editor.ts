@@ -1,11 +1,10 @@
 /** Runs successive versions of a program on one cluster, and checks that a valid version converges in one `up`. */
 import assert from "node:assert/strict";
-import { differences } from "../../engine/convergence";
 import { tryRegister } from "../../engine/sdk-program";
 import { connectionVia } from "../../engine/setup";
 import type { Outcome, Stack, UpOptions } from "../../engine/stack";
 import type { Cluster } from "../cluster";
-import { testsRecovery, type Trial } from "../driver";
+import { forcesInterruptions, type Trial } from "../driver";
 import { Membership } from "../invariants/membership";
 import { recoveryViolations } from "../invariants/recovery";
 import { type ComponentKind, declare, describeProgram, machinesOf, type ProgramSpec } from "./program";
@@ -18,7 +17,7 @@ const KILL_WITHIN_STEPS = 40;
 export class Editor {
     /** The blank machines that no program has listed yet. */
     readonly spares: Readonly<Record<ComponentKind, string[]>>;
-    readonly usesV1: boolean;
+    readonly killsRuns: boolean;
 
     /** `program` is the version that the next `up` runs. */
     constructor(
@@ -26,7 +25,7 @@ export class Editor {
         readonly cluster: Cluster,
         public program: ProgramSpec,
     ) {
-        this.usesV1 = testsRecovery(trial.options);
+        this.killsRuns = forcesInterruptions(trial.options);
         trial.checker.add(new Membership(trial.sim, trial.stack, trial.checker));
         const isBlank = (name: string): boolean => !cluster.running.includes(name);
         this.spares = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
@@ -39,12 +38,9 @@ export class Editor {
     async up(title: string, options: UpOptions = {}): Promise<readonly Outcome[]> {
         const { trial, cluster, program } = this;
         const { sim, stack } = trial;
-        const common = {
-            connection: connectionVia(sim, stack.bastion),
-            ...(this.usesV1 && { defaults: "v1" as const }),
-        };
+        const connection = connectionVia(sim, stack.bastion);
         const { program: resources, ...registered } = await tryRegister(stack.name, () =>
-            declare(program, cluster, common),
+            declare(program, cluster, connection),
         );
         followAliases(stack, program.aliasPrefix ?? "", [...resources.keys()]);
         const description = `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`;
@@ -56,9 +52,9 @@ export class Editor {
         return [...outcomes, { node: "the program", method: "check", error }];
     }
 
-    /** Under `"v1"`, starts an `up` and kills it. An `up` that ends before the kill must succeed. */
+    /** If the trial kills runs, starts an `up` and kills it. An `up` that ends before the kill must succeed. */
     async startAndKill(title: string, options?: UpOptions): Promise<void> {
-        if (!this.usesV1) return;
+        if (!this.killsRuns) return;
         await this.trial.killDuring(KILL_WITHIN_STEPS, async () =>
             this.trial.checker.requireSuccess(await this.up(title, options)),
         );
@@ -74,9 +70,7 @@ export class Editor {
     async requireConverged(): Promise<void> {
         const { checker, sim } = this.trial;
         if (!checker.isClean) return;
-        const machines = machinesOf(this.program);
-        if (this.usesV1) checker.report(...recoveryViolations(sim, machines));
-        else checker.report(...differences(sim, machines).map((text) => `after one up, ${text}`));
+        checker.report(...recoveryViolations(sim, machinesOf(this.program)));
         checker.requireNoWork(await this.up("again"));
     }
 }

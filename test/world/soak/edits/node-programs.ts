@@ -29,14 +29,12 @@ export class NodePrograms {
     private previousNodes = new Map<string, RawObject>();
     private readonly restored = new Set<string>();
     private readonly owners = new Map<string, Stack>();
-    private readonly onDrainFailure: "continue" | "fail";
 
     constructor(
         private readonly cluster: Cluster,
         private readonly stacks: readonly Stack[],
         private readonly random: TrialRandom,
     ) {
-        this.onDrainFailure = random.chance(0.3) ? "fail" : "continue";
         for (const name of cluster.running) this.add(name);
     }
 
@@ -104,7 +102,7 @@ export class NodePrograms {
             ...baseInputs(sim, stack, name, controllers.map(hostOf)),
             host: hostOf(name),
             preflight: { os: false, minDiskMiB: false },
-            drain: { timeout: 90, onFailure: this.onDrainFailure },
+            drain: { timeout: 90 },
             ...nodeInputs,
             ...(isControllerName(name) ? controllerInputs : { role: "worker" }),
             ...editedInputs,

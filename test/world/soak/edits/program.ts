@@ -114,18 +114,11 @@ export function describeProgram(program: ProgramSpec): string {
     return [...components, JSON.stringify({ ...shared, ...settings })].join(", ");
 }
 
-/** The inputs that no edit changes. */
-interface CommonInputs {
-    readonly connection: SimConnection;
-    readonly defaults?: "v1";
-}
-
 /** Runs the program through the SDK classes and yields its nodes. */
-export function* declare(program: ProgramSpec, cluster: Cluster, common: CommonInputs): Generator<Resource> {
+export function* declare(program: ProgramSpec, cluster: Cluster, connection: SimConnection): Generator<Resource> {
     if (program.isDeleted === true) return;
     const { onDestroy, minControllers, maxUnavailable, aliasPrefix = "" } = program;
-    const { connection } = common;
-    const shared = { ...common, ...cluster.nodeInputs, ...program.shared };
+    const shared = { connection, ...cluster.nodeInputs, ...program.shared };
     if (program.withoutComponents === true) {
         const controllers = machinesOf(program, "controlPlane").map(cluster.hostOf);
         for (const { kind, resource, machine } of entriesOf(program)) {

@@ -55,6 +55,4 @@ export async function upWithIncident(
     endIncident?.();
     if (noFurtherDamage.offLimitsNodes !== undefined)
         trial.recordTestedCase(incident + (continueOnError ? " under --continue-on-error" : ""));
-    // Without a live preview, the error of a failed delete advises a refresh.
-    if (!editor.usesV1) await stack.refresh();
 }

@@ -100,15 +100,15 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /maxUnavailable/,
     },
     "machine-replacement-limit": {
-        start: { ...TWO_WORKERS, plain: false, all: { defaults: "v1" }, args: { pool: { strategy: "in-place" } } },
+        start: { ...TWO_WORKERS, plain: false, args: { pool: { strategy: "in-place" } } },
         prepare: async (scene) => assert.equal(await replaceMachineOf(scene, "pool-n2"), ""),
         edit: DROP_W1,
         command: (scene) => replaceMachineOf(scene, "pool-n1"),
         refusal: /0 workers would be left/,
     },
     "drained-predecessor": {
-        // Under "v1", the run uncordons w1 first.
-        start: { ...workers("w1"), plain: false },
+        // Unless the preview is offline, the run uncordons w1 first.
+        start: { ...workers("w1", { preview: "offline" }), plain: false },
         async prepare(scene) {
             scene.apps.add(web("w1", "w1"));
             scene.once(isEviction, scene.kill);

@@ -6,7 +6,7 @@ import type { UpOptions } from "../../engine/stack";
 import type { AppOptions } from "../../sim/apps/manifests";
 
 export interface Situation {
-    /** The program is made of plain resources with `defaults: "v1"`, behind a network load balancer. */
+    /** The program is made of plain resources, behind a network load balancer. */
     readonly start: SceneStart;
     /** Runs after the adoption, two minutes before the edit. */
     readonly prepare?: (scene: Scene) => void | Promise<void>;

@@ -111,7 +111,7 @@ export class LossInvariants implements Invariant {
         const name = nodeOf(pod.object) ?? "";
         this.expected.set(app, Math.max(this.expectedOf(app), Math.min(app.serving, this.baselineOf(app))));
         this.unrecovered.set(name, (this.unrecovered.get(name) ?? new Set<App>()).add(app));
-        if (intent.isAccepted(name) || intent.toleratesLosses) return;
+        if (intent.isAccepted(name)) return;
         const report = (violation: string): void => this.checker.report(violation);
         if (app.isStuck && this.stuckEvictions.has(app) && intent.kind !== "reboot")
             report(`owner: ${podName} was evicted although ${app.title} has not replaced its previous pod`);
@@ -165,9 +165,7 @@ export class LossInvariants implements Invariant {
 
     private checkRemainingPods(app: App, name: string): void {
         if (!runningOn(app, name).some(({ object }) => isActive(object))) return;
-        const hasHostData = app.options.volume === "hostPath" || claimsOn(app, name).length > 0;
-        const isTolerated = this.intent.protection === "standard" && !hasHostData;
-        this.recordLoss(app, name, `pod: ${name} was erased with a running pod of ${app.title}`, { isTolerated });
+        this.recordLoss(app, name, `pod: ${name} was erased with a running pod of ${app.title}`);
     }
 
     /** A rebuilt machine keeps its disks, but TopoLVM's finalizer deletes the claims of a Node that is deleted. */
@@ -180,26 +178,22 @@ export class LossInvariants implements Invariant {
 
     /** Returns whether a volume is lost. */
     private checkVolumes(app: App, name: string): boolean {
-        const fate = this.intent.fateOf(app);
         const [claim] = claimsOn(app, name);
         if (claim === undefined) return false;
-        const description = `data: ${name} was erased with the volume ${claim} of ${app.title}`;
-        if (fate === true) this.acceptLoss(app, name);
-        else this.recordLoss(app, name, description, { isTolerated: this.intent.toleratesLosses && fate !== "move" });
+        this.recordLoss(app, name, `data: ${name} was erased with the volume ${claim} of ${app.title}`);
         return true;
     }
 
     private checkReadyPods(app: App, name: string): void {
-        const { kind, protection, toleratesLosses } = this.intent;
         // These pods can start only after the Node is deleted, or has joined again. They are checked after the run.
-        if (kind === "rebuild" || isPendingFor(app, "topology spread")) return;
-        const isTolerated = toleratesLosses || this.lacksOnlyNodes(app) || (protection === "standard" && app.isStuck);
+        if (this.intent.kind === "rebuild" || isPendingFor(app, "topology spread")) return;
+        const isTolerated = this.lacksOnlyNodes(app);
         const counts = `${app.serving} of ${this.expectedOf(app)} pods (${app.nodes.join(" ")})`;
         this.recordLoss(app, name, `replica: ${name} was erased while ${app.title} had ${counts}`, { isTolerated });
     }
 
     /** Reports a loss as a violation, unless the policy tolerates the loss with a warning. */
-    private recordLoss(app: App, name: string, description: string, { isTolerated }: { isTolerated: boolean }): void {
+    private recordLoss(app: App, name: string, description: string, { isTolerated = false } = {}): void {
         if (isTolerated) this.tolerated.push({ app, description });
         else this.checker.report(description);
         this.acceptLoss(app, name);

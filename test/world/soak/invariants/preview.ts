@@ -1,4 +1,4 @@
-/** Under `defaults: "v1"`, a preview and the update that follows it agree, unless something else changes in between. */
+/** A preview and the update that follows it agree, unless something else changes in between. */
 import { serviceActionOf } from "../../engine/events";
 import type { Scene } from "../../engine/scene";
 import type { SceneProgram } from "../../engine/scene-program";

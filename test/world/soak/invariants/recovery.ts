@@ -1,4 +1,4 @@
-/** With `defaults: "v1"`, one plain `up` after a failure, Ctrl-C or a kill leaves the cluster as its program declares it. */
+/** One plain `up` after a failure, Ctrl-C or a kill leaves the cluster as its program declares it. */
 import { differences } from "../../engine/convergence";
 import { leftovers } from "../../engine/leftovers";
 import type { Simulation } from "../../sim";

@@ -62,8 +62,6 @@ export class WorkloadInvariants implements Invariant {
         const storedAddresses = [...stack.state.values()].map(({ outs }) => outs["host"]);
         for (const { name, address } of sim.hosts) if (storedAddresses.includes(address)) this.managed.add(name);
         this.warnings += `${warnings}\n`;
-        // The warning of a lost volume must precede the erasure, so even a killed run has printed it.
-        this.requireWarnings("data:");
     }
 
     /** `--mode operator` calls this only after a run that exits 0. */
@@ -112,11 +110,10 @@ export class WorkloadInvariants implements Invariant {
         return new RegExp(`${namespace}/(data-)?${name}\\b`).test(this.warnings);
     }
 
-    /** Requires a warning for each tolerated loss whose description has this prefix. */
-    private requireWarnings(prefix = ""): void {
+    /** Requires a warning for each tolerated loss. */
+    private requireWarnings(): void {
         for (const { app, description } of this.losses.tolerated)
-            if (description.startsWith(prefix) && !this.isWarnedOf(app))
-                this.checker.report(`${description}, and no warning named it`);
+            if (!this.isWarnedOf(app)) this.checker.report(`${description}, and no warning named it`);
     }
 
     private checkWorkload(app: App): void {
@@ -131,7 +128,7 @@ export class WorkloadInvariants implements Invariant {
         const wasAlreadyShort = (active !== undefined || outnumbersWorkers) && serving >= before;
         if (serving < wantedPods(app) && !wasAlreadyShort && !this.isWarnedOf(app))
             this.checker.report(`workload: ${counts(wantedPods(app))}, and no warning named it`);
-        if (intent.protection === "strict" && serving < expected && !losses.lacksOnlyNodes(app))
+        if (serving < expected && !losses.lacksOnlyNodes(app))
             this.checker.report(`strict: ${counts(expected)} after a successful run`);
     }
 

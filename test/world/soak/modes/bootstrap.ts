@@ -4,7 +4,7 @@
  */
 import { BootstrapFixture } from "../../engine/bootstrap-fixture";
 import { isChange } from "../../engine/events";
-import { type Mode, runTrial, testsRecovery } from "../driver";
+import { type Mode, runTrial } from "../driver";
 import { cutPower } from "../faults/temporary";
 import { recoveryViolations } from "../invariants/recovery";
 
@@ -17,7 +17,6 @@ export const bootstrapMode: Mode = (options) =>
     runTrial(options, async (trial) => {
         const { sim, stack, random, checker } = trial;
         const fixture = new BootstrapFixture(sim, stack);
-        const inputs = testsRecovery(options) ? { defaults: "v1" as const } : {};
         checker.add({
             afterCommand: () => checker.require(fixture.clustersCreated <= 1, "a second cluster was created"),
         });
@@ -32,15 +31,13 @@ export const bootstrapMode: Mode = (options) =>
             const killAtChange = isKilled ? 1 + random.below(BOOTSTRAP_CHANGE_COUNT) : Infinity;
             const restorePower = victim === undefined ? undefined : cutPower(sim.getHost(victim));
             const cancelKill = trial.atNthEvent(killAtChange, isChange, () => trial.kill());
-            await trial.runCommand(`up of ${hosts.join(" ")}; off: ${victim ?? "none"}`, () =>
-                fixture.run(hosts, inputs),
-            );
+            await trial.runCommand(`up of ${hosts.join(" ")}; off: ${victim ?? "none"}`, () => fixture.run(hosts));
             cancelKill();
             restorePower?.();
             if (random.step(0.5)) await fixture.wait();
         }
         await fixture.wait();
-        checker.requireSuccess(await trial.runCommand("up", () => fixture.run(HOSTS, inputs)));
+        checker.requireSuccess(await trial.runCommand("up", () => fixture.run(HOSTS)));
         fixture.assertCluster(HOSTS);
-        if (testsRecovery(options)) checker.report(...recoveryViolations(sim, HOSTS));
+        checker.report(...recoveryViolations(sim, HOSTS));
     });

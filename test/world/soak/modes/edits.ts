@@ -16,10 +16,7 @@ const MAX_CONTROLLERS = 5;
 const VOLUME_FILE = "orders.db";
 /** After this time, the cluster has noticed a dead machine. */
 export const DETECTION_SECONDS = 150;
-export const REMOVE_UNREACHABLE = {
-    drain: { timeout: 30, protection: "standard" },
-    onUnreachable: "remove-from-cluster",
-};
+export const REMOVE_UNREACHABLE = { drain: { timeout: 30 }, onUnreachable: "remove-from-cluster" };
 
 export const editsMode: Mode = (options) => {
     const random = new TrialRandom(options);
@@ -63,7 +60,8 @@ async function runOutage(editor: Editor): Promise<void> {
         trial.recordTestedCase("a worker loses its only controller", `: ${host.name}`);
     }
     await trial.wait(DETECTION_SECONDS);
-    if (random.chance(0.5) && !editor.usesV1)
+    // A killed run must be recovered without a refresh.
+    if (random.chance(0.5) && !editor.killsRuns)
         checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
 
     // A deleted standalone resource or an emptied pool cannot receive a new `onUnreachable`, so the environment
@@ -83,16 +81,19 @@ async function runPlannedChange(editor: Editor): Promise<void> {
     // The addresses in a `hosts` array name the resources, so the provider needs an old entry to find the cluster.
     const replaceable = editor.program.controlPlane.namesResourcesByKey ? allControllers : allControllers.slice(0, -1);
     const controllers = replacesAll ? replaceable : drawMachines(editor, "controlPlane", 1);
+    const blocked: string[] = [];
     for (const name of [...controllers, ...drawMachines(editor, "pool", random.pick([0, 1]))]) {
         removeMachine(editor, name, "healthy", replacesAll ? "replaced" : "deleted");
         const host = sim.getHost(name);
         if (nodeOf(host, sim) === undefined) continue;
         // The volume is a hostPath inside the data directory, and its pod outlasts the drain.
         blockDrain(host, sim);
+        blocked.push(editor.cluster.hostOf(name));
         host.files.write(`${dataDirOf(host)}/volumes/${VOLUME_FILE}`, "orders");
         checker.add({ afterSettling: () => checker.require(hasVolume(host), `the volume on ${name} was deleted`) });
     }
-    await carryOut(editor, "planned change");
+    // The user accepts the loss of those pods, which must not cost their data.
+    await carryOut(editor, "planned change", { env: { PULUMI_MKE_ACCEPT_DEGRADED: blocked.join() } });
 }
 
 async function carryOut(editor: Editor, title: string, options?: UpOptions): Promise<void> {

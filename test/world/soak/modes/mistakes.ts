@@ -65,7 +65,7 @@ function drawProgram(cluster: Cluster, random: TrialRandom): ProgramSpec {
     return {
         controlPlane,
         pool: drawComponent("pool"),
-        shared: { drain: { timeout: 30, onFailure: "fail" }, timeouts: { connect: 20 } },
+        shared: { drain: { timeout: 30 }, timeouts: { connect: 20 } },
         onDestroy: random.chance(0.65) ? "reset" : "fail",
         minControllers: random.pick([undefined, undefined, controllerCount, Math.max(controllerCount - 1, 1)]),
         maxUnavailable: random.pick([undefined, 1, 1, 2]),
@@ -90,7 +90,7 @@ async function runAttempt(editor: Editor, attempt: Attempt): Promise<void> {
     const finalProgram = correction !== undefined && random.chance(0.5) ? correction : original;
     editor.program = program;
     const mayKill = (run: () => Promise<unknown>): Promise<unknown> =>
-        editor.usesV1 && random.chance(0.8) ? editor.trial.killDuring(KILL_WITHIN_STEPS, run) : run();
+        editor.killsRuns && random.chance(0.8) ? editor.trial.killDuring(KILL_WITHIN_STEPS, run) : run();
     if (isDeliberate === true) {
         await editor.startAndKill("deliberate", runs[0]);
         await editor.converge("deliberate", runs[0]);

@@ -5,15 +5,7 @@ import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries
 import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
-import {
-    LOCK_EXPIRY_SECONDS,
-    type Mode,
-    runTrial,
-    SCANNED_OUTPUT,
-    testsRecovery,
-    type Trial,
-    type TrialOptions,
-} from "../driver";
+import { forcesInterruptions, type Mode, runTrial, SCANNED_OUTPUT, type Trial, type TrialOptions } from "../driver";
 import { type ChangeRequest, type Layout, REQUESTS, zoneOf } from "../edits/requests";
 import type { Repair } from "../faults/temporary";
 import { WORKLOAD_TRIGGERS } from "../faults/triggers";
@@ -26,7 +18,7 @@ import { recoveryViolations } from "../invariants/recovery";
 import { volumeContents } from "../invariants/volume-contents";
 import { WorkloadInvariants } from "../invariants/workloads";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
-import { type Protection, UserIntent } from "../workloads/intent";
+import { UserIntent } from "../workloads/intent";
 import { mayBeRefused } from "../workloads/refusals";
 import { advisedRules, deployWithRules } from "../workloads/rules";
 
@@ -34,6 +26,8 @@ import { advisedRules, deployWithRules } from "../workloads/rules";
 const SETTLE_SECONDS = 120;
 /** Matches an override that an error advises: an environment variable that names the hosts whose loss is accepted. */
 const OVERRIDE_ADVICE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
+const RECREATE_ALL = { volumes: "recreate", synced: "ready" } as const;
+const DISCARD_ALL = { volumes: "discard" } as const;
 
 export const operatorMode: Mode = (options) => runTrial(options, scenario);
 
@@ -41,10 +35,8 @@ export const operatorMode: Mode = (options) => runTrial(options, scenario);
  * Whether the user is a CI job that meets no fault: it previews every edit, and runs `up` once. The seed decides, so that
  * the other seeds draw the same cases with and without this part.
  */
-function testsOneRun({ seed, planted, drainProtection }: TrialOptions): boolean {
-    return planted === undefined
-        ? seed % 4 === 0 && drainProtection !== "standard"
-        : planted.focus.testsOneRun === true;
+function testsOneRun({ seed, planted }: TrialOptions): boolean {
+    return planted === undefined ? seed % 4 === 0 : planted.focus.testsOneRun === true;
 }
 
 async function scenario(trial: Trial): Promise<void> {
@@ -64,19 +56,10 @@ async function scenario(trial: Trial): Promise<void> {
         plane: { hooks: BALANCER_HOOKS },
         all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
     } satisfies SceneStart;
-    const protection =
-        trial.options.drainProtection ?? (isOneRun ? "strict" : random.pick<Protection>(["strict", "standard"]));
     trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
-    trial.recordTestedCase(`protection ${protection}`);
-    // The seed decides, so that the other seeds draw the same cases with and without this part.
-    const usesV1 =
-        protection === "strict" &&
-        (isOneRun || [2, 3, 4].includes(trial.options.seed % 6) || testsRecovery(trial.options));
-    if (usesV1) trial.recordTestedCase('defaults: "v1"');
-    const plane = { ...start.plane, ...(usesV1 && { defaults: "v1" as const }) };
-    const scene = await Scene.adopt(trial.sim, trial.stack, { ...start, plane });
-    const intent = new UserIntent(scene, protection, request.kind, start);
-    await new SimulatedUser(trial, scene, intent, usesV1).carryOut(start, request);
+    const scene = await Scene.adopt(trial.sim, trial.stack, start);
+    const intent = new UserIntent(scene, request.kind, start);
+    await new SimulatedUser(trial, scene, intent).carryOut(start, request);
 }
 
 /** The person who runs Pulumi. */
@@ -90,7 +73,6 @@ class SimulatedUser {
     /** The errors of the latest run. */
     private errors = "";
     private readonly repairs = new Map<string, Repair>();
-    private locksExpireAt = 0;
     private readonly agreement: PreviewAgreement;
     private readonly isOneRun: boolean;
 
@@ -98,7 +80,6 @@ class SimulatedUser {
         private readonly trial: Trial,
         private readonly scene: Scene,
         private readonly intent: UserIntent,
-        private readonly usesV1: boolean,
     ) {
         this.previousProgram = intent.program;
         this.isOneRun = testsOneRun(trial.options);
@@ -131,7 +112,9 @@ class SimulatedUser {
             intent.rules = deployWithRules(scene.apps, random, workersOf(start), intent.kind);
         } else if (random.step(hasDatabase ? 0.65 : 0.1)) {
             if (random.chance(0.3)) intent.concurrency = 2;
-            this.setDeleteLocalData(random.chance(0.8) ? "recreate" : true);
+            const rule = random.chance(0.8) ? RECREATE_ALL : DISCARD_ALL;
+            this.trial.recordTestedCase(`one "${rule.volumes}" rule for all volumes`);
+            intent.rules = [rule];
         }
         // A pool that is dropped has only the permissions that an earlier run has stored.
         this.previousProgram = intent.program = { ...start, ...request.prepare?.(start) };
@@ -147,14 +130,13 @@ class SimulatedUser {
         this.losses.takeBaseline();
         const isFaultPending = injectFault !== undefined && !workloads.active;
         const isInterrupted =
-            (random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed) ||
-            (this.usesV1 && testsRecovery(this.trial.options));
-        let hasSucceeded = await this.up({ isInterrupted, isPreviewed: this.usesV1 && injectFault === undefined });
+            (random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed) || forcesInterruptions(this.trial.options);
+        let hasSucceeded = await this.up({ isInterrupted, isPreviewed: injectFault === undefined });
         injectFault?.();
         const isHarmless = injectFault === undefined && checker.faults.interruptions === 0 && !isRisky;
         if (isHarmless) this.trial.recordTestedCase("a request that must succeed");
         checker.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
-        const mustRecover = this.usesV1 && injectFault === undefined && !isRisky;
+        const mustRecover = injectFault === undefined && !isRisky;
         for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1) {
             if (!random.step(round === 0 ? 1 : 0.4)) continue;
             const { interruptions } = checker.faults;
@@ -177,8 +159,8 @@ class SimulatedUser {
             scene.apps.label(name, labels, scene.node(name) ? 0 : delay);
         }
         scene.apps.label("w1", GPU);
-        // The successor's image supplies the label. Otherwise "strict" refuses what a preview can only warn of (safety.md 43).
-        if (intent.protection === "strict" && intent.kind === "replacement") scene.apps.label("w4", GPU);
+        // The successor's image supplies the label. Otherwise the update refuses what a preview can only warn of (safety.md 43).
+        if (intent.kind === "replacement") scene.apps.label("w4", GPU);
         deployApplications(scene.apps, random, workers);
         this.trial.note(scene.apps.all.map(describeApplication).join(", "));
         // The claims of an erased host are deleted, as the local volume provisioner's cleanup controller does.
@@ -235,7 +217,8 @@ class SimulatedUser {
 
     /** Runs the action shortly after a random kind of event. Returns a function that cancels the action. */
     private atRandomTrigger(action: (trigger: string) => void): () => void {
-        const isDuringMove = this.intent.rules.length > 0 && this.trial.random.chance(0.75);
+        const mayMove = this.intent.rules.some(({ volumes }) => volumes === "move");
+        const isDuringMove = mayMove && this.trial.random.chance(0.75);
         const [trigger, matches] = this.trial.random.pick(
             Object.entries(isDuringMove ? MOVE_STEPS : WORKLOAD_TRIGGERS),
         );
@@ -255,8 +238,7 @@ class SimulatedUser {
         const seesCordon = hostsOf(previousProgram).some((name) => isCordoned(scene.node(name)));
         const reaction =
             seesCordon && random.chance(0.5) ? "revert" : random.pick(["retry", "revert", "advice", "advice"]);
-        if (reaction === "revert" && intent.program !== previousProgram) await this.revert();
-        if (reaction === "advice") await this.refreshIfAdvised();
+        if (reaction === "revert" && intent.program !== previousProgram) this.revert();
         // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
         const skipsEdit = this.errors.includes("delete it from the program. After that, run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
@@ -267,24 +249,18 @@ class SimulatedUser {
         return hasSucceeded;
     }
 
-    /** Under `"v1"`, a plain `up` must be enough. */
-    private async refreshIfAdvised(): Promise<void> {
-        if (!this.usesV1 && this.errors.includes("`pulumi up --refresh`")) await this.scene.refresh();
-    }
-
     private get advisedOverrides(): string | undefined {
         return this.errors.match(OVERRIDE_ADVICE)?.join();
     }
 
-    private async revert(): Promise<void> {
-        const { scene, intent } = this;
+    private revert(): void {
+        const { intent } = this;
         this.trial.recordTestedCase("a revert");
         intent.program = this.previousProgram;
         // Erased hosts join again, but the hosts that were never erased replace nothing. The provider may therefore see
         // the removal of the new nodes as a shrink, and only the rules of a shrink are certain to apply.
         if (intent.kind === "replacement") intent.kind = "shrink";
         this.losses.takeBaseline({ isRevert: true });
-        if (!this.usesV1) await scene.refresh();
     }
 
     /** Returns the advice, or undefined if the latest errors advise nothing new. */
@@ -297,7 +273,7 @@ class SimulatedUser {
             intent.rules = [...rules.values(), ...intent.rules];
             if (!errors.includes("revert the change, put")) return firstRule;
             const { program, kind } = intent;
-            await this.revert();
+            this.revert();
             if (!(await this.up())) return undefined;
             Object.assign(intent, { program, kind });
             this.losses.takeBaseline({ isRevert: true });
@@ -310,11 +286,6 @@ class SimulatedUser {
             trial.adviceFollowed.push(variable);
         }
         return JSON.stringify(this.env) === before ? undefined : this.advisedOverrides;
-    }
-
-    private setDeleteLocalData(value: true | "recreate"): void {
-        this.trial.recordTestedCase(`drain.deleteLocalData is ${value}`);
-        this.intent.deleteLocalData = value;
     }
 
     /** Repairs the fault, after which only a volume may still need an override. */
@@ -330,15 +301,12 @@ class SimulatedUser {
         this.trial.note("every cause is removed");
         this.workloads.active = undefined;
         this.env = {};
-        await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
-        const allowedRuns = this.usesV1 ? 1 : 2;
-        for (let failures = 0; failures < allowedRuns;) {
-            if (await this.up()) return;
+        await scene.wait(SETTLE_SECONDS);
+        while (!(await this.up())) {
             if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
-            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
-            await this.refreshIfAdvised();
+            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined)
+                return this.trial.checker.report("stuck: a run failed after every cause was removed");
         }
-        this.trial.checker.report(`stuck: ${this.usesV1 ? "a run" : "two runs"} failed after every cause was removed`);
     }
 
     /** Plans a kill or Ctrl-C for the current run. Returns a function that cancels the interruption. */
@@ -348,7 +316,6 @@ class SimulatedUser {
         return this.atRandomTrigger((when) => {
             trial.recordTestedCase(isKill ? "a kill" : "Ctrl-C", `, ${when}`);
             if (isKill) {
-                if (!this.usesV1) this.locksExpireAt = scene.sim.now + LOCK_EXPIRY_SECONDS;
                 trial.kill();
             } else {
                 trial.checker.faults.interruptions += 1;
@@ -377,7 +344,7 @@ class SimulatedUser {
         trial.note(`  usable: ${scene.usable.join(" ")}; erased: ${scene.erased.join(" ")}\n${scene.warnings}`);
         if (this.errors !== "" || trial.checker.faults.interruptions > interruptions) return false;
         await trial.settle(SETTLE_SECONDS);
-        if (this.usesV1 && this.workloads.active === undefined)
+        if (this.workloads.active === undefined)
             trial.checker.report(...recoveryViolations(trial.sim, hostsOf(program)));
         if (this.isOneRun) await this.requireFinished();
         return true;

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { targetFromHostsFile } from "../../../../provider/inspect/inspection";
 import { BACKUP_DIRECTORY } from "../../../../provider/stages/membership/backup-archive";
 import { BootstrapFixture } from "../../engine/bootstrap-fixture";
-import { differences } from "../../engine/convergence";
 import { isChange } from "../../engine/events";
 import { ProviderProcess } from "../../engine/provider-process";
 import { connectionVia } from "../../engine/setup";
@@ -17,6 +16,7 @@ import { splitBrainViolations } from "../../sim/invariants";
 import { temporaryFolder } from "../../support/server-process";
 import { type Mode, runTrial, type Trial } from "../driver";
 import { Membership } from "../invariants/membership";
+import { recoveryViolations } from "../invariants/recovery";
 
 const OLD_HOSTS = ["c1", "c2", "c3"];
 const NEW_HOSTS = ["c4", "c5", "c6"];
@@ -84,7 +84,7 @@ async function scenario(trial: Trial, backupPath: string): Promise<void> {
     await fixture.wait();
     checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
     checker.requireSuccess(await trial.runCommand(`up of ${hosts.join(" ")}`, () => fixture.run(hosts, PROGRAM)));
-    checker.report(...differences(sim, [...hosts, ...PROGRAM.workers]));
+    checker.report(...recoveryViolations(sim, [...hosts, ...PROGRAM.workers]));
     for (const name of PROGRAM.workers)
         checker.require(sim.getHost(name).files.text(VOLUME_FILE) === name, `the volume on ${name} was lost`);
     for (const name of survivors) {

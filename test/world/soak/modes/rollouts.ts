@@ -14,7 +14,7 @@ import {
 } from "../../../scenes/rollout/harm";
 import { atNth, isHostChange } from "../../engine/events";
 import { numbered } from "../cluster";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, testsRecovery } from "../driver";
+import { type Mode, runTrial } from "../driver";
 import { recoveryViolations, RETRY_SECONDS } from "../invariants/recovery";
 
 const RUNS = 4;
@@ -24,9 +24,9 @@ export const rolloutsMode: Mode = (options) =>
         const { sim, stack, random, checker } = trial;
         const controllers = numbered("c", random.pick([1, 3]));
         const workers = numbered("w", random.pick([2, 3]));
-        const usesV1 = testsRecovery(options);
-        const plane = usesV1 ? { defaults: "v1" as const } : {};
-        const start = { controllers, workers, plane, all: { timeouts: { ready: 60 } } };
+        // A refresh clears Pulumi's mark of a failed update. Odd seeds must recover without one.
+        const mayRefresh = options.seed % 2 === 0;
+        const start = { controllers, workers, all: { timeouts: { ready: 60 } } };
         const fleet = await Fleet.adopt(sim, stack, { start }, options.seed);
         addSystemPods(sim);
         const changes = Array.from({ length: 2 }, () => random.pick(Object.entries(DISRUPTIONS)));
@@ -45,10 +45,10 @@ export const rolloutsMode: Mode = (options) =>
         for (let run = 1; run <= RUNS && checker.isClean; run += 1) {
             const { kills } = checker.faults;
             const outcomes = await trial.runCommand(`run ${run}`, () => fleet.run(program));
-            if (checker.faults.kills > kills) await trial.wait(usesV1 ? RETRY_SECONDS : LOCK_EXPIRY_SECONDS);
+            if (checker.faults.kills > kills) await trial.wait(RETRY_SECONDS);
             else if (!outcomes.some(({ error }) => error)) checker.report(`run ${run} succeeded despite the damage`);
             checker.require(harmed.length <= 1, `run ${run} harmed ${harmed.join(" and ")}`);
-            if (random.chance(0.3) && !usesV1) await stack.refresh();
+            if (random.chance(0.3) && mayRefresh) await stack.refresh();
         }
         if (!checker.isClean) return;
         // Removing the listener stops further damage and kills, and the one damaged host is then repaired.
@@ -56,9 +56,9 @@ export const rolloutsMode: Mode = (options) =>
         damage.set(sim.getHost(harmed.join()), false, sim);
         await fleet.wait();
         // A node may have completed its upgrade, which cannot be reverted.
-        const isReverted = usesV1 && program.all.k0s === undefined && trial.drawTestCase(0.5, "a revert");
+        const isReverted = program.all.k0s === undefined && trial.drawTestCase(0.5, "a revert");
         const finalProgram = isReverted ? {} : program;
         await fleet.up(finalProgram);
-        if (usesV1) checker.report(...recoveryViolations(trial.sim, [...controllers, ...workers]));
+        checker.report(...recoveryViolations(trial.sim, [...controllers, ...workers]));
         await assertRolledOut(fleet, finalProgram);
     });

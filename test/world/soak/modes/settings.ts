@@ -104,7 +104,6 @@ export const settingsMode: Mode = (options) =>
             role,
             pools: { pool: WORKERS.join(" ") },
             balancer: "spread",
-            plane: { defaults: "v1" },
             all: { timeouts: { ready: 200, api: 70 } },
         } as const;
         const scene = await Scene.adopt(sim, stack, start);

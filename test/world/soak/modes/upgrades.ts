@@ -1,6 +1,5 @@
 /** `--mode upgrades`: a rolling upgrade with at most one fault. Order, quorum and drains are checked at every restart. */
 import type { RawObject } from "../../../../provider/model/raw-object";
-import { differences } from "../../engine/convergence";
 import { isScript } from "../../engine/events";
 import { isControllerName, isWorkerName } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
@@ -14,7 +13,7 @@ import {
     upgradeTo,
 } from "../../support/upgrade";
 import { ipv4Prefix, numbered } from "../cluster";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, testsRecovery, type Trial } from "../driver";
+import { forcesInterruptions, type Mode, runTrial, type Trial } from "../driver";
 import { baseInputs } from "../edits/node-programs";
 import { recoveryViolations, RETRY_SECONDS } from "../invariants/recovery";
 
@@ -33,6 +32,8 @@ const FAULTS = ["none", "kill", "kill and lose the state", "machine dies"] as co
  * the interrupted node, and to upgrade the nodes that the provider has deferred to a later run.
  */
 const RECOVERY_RUNS = 3;
+/** A killed run leaves its locks (Kubernetes Leases) behind. All of them have expired after this time. */
+const LOCK_EXPIRY_SECONDS = 960;
 
 interface UpgradeProgram {
     /** The machine of each resource. */
@@ -40,7 +41,6 @@ interface UpgradeProgram {
     readonly dependencies: ReadonlyMap<string, readonly string[]>;
     readonly role: "controller" | "controller+worker";
     readonly maxUnavailable: number | undefined;
-    readonly usesV1: boolean;
 }
 
 export const upgradesMode: Mode = (options) => runTrial(options, scenario, { flapNewNodes: true });
@@ -48,7 +48,7 @@ export const upgradesMode: Mode = (options) => runTrial(options, scenario, { fla
 async function scenario(trial: Trial): Promise<void> {
     const { sim, stack, random, checker } = trial;
     const drawnFault = random.pick(FAULTS);
-    const fault = drawnFault === "none" && testsRecovery(trial.options) ? "kill" : drawnFault;
+    const fault = drawnFault === "none" && forcesInterruptions(trial.options) ? "kill" : drawnFault;
     const [oldVersion, newVersion] = random.pick(UPGRADE_PATHS);
     const program = createCluster(trial, oldVersion, fault);
     await up(trial, program, oldVersion);
@@ -71,7 +71,7 @@ async function scenario(trial: Trial): Promise<void> {
     const outcomes = await up(trial, program, newVersion);
     if (checker.faults.disruptions === 0) {
         checker.requireSuccess(outcomes);
-    } else if (program.usesV1) {
+    } else if (fault === "kill") {
         await trial.wait(RETRY_SECONDS);
         checker.requireSuccess(await up(trial, program, newVersion));
     } else {
@@ -85,7 +85,7 @@ async function scenario(trial: Trial): Promise<void> {
     const machines = [...program.machines.values()];
     for (const name of machines)
         checker.require(runningVersion(sim.getHost(name)) === newVersion, `${name} does not run ${newVersion}`);
-    checker.report(...(program.usesV1 ? recoveryViolations(sim, machines) : differences(sim, machines)));
+    checker.report(...recoveryViolations(sim, machines));
     checker.report(...upgradeLeftovers(sim).map((leftover) => `${leftover} is left over`));
     checker.requireNoWork(await up(trial, program, newVersion));
 }
@@ -120,7 +120,6 @@ function createCluster(trial: Trial, version: string, fault: (typeof FAULTS)[num
         dependencies: new Map(dependents.map((name) => [name, workers.includes(name) ? controllers : ["c1"]])),
         role,
         maxUnavailable,
-        usesV1: fault === "kill",
     };
 }
 
@@ -133,7 +132,6 @@ function up(trial: Trial, program: UpgradeProgram, version: string): Promise<rea
     const inputsOf = (name: string, machine: string): RawObject => ({
         ...baseInputs(sim, stack, name, controllers),
         host: addressOf(machine),
-        ...(program.usesV1 && { defaults: "v1" }),
         onUnreachable: "remove-from-cluster",
         ...upgradeTo(sim, version),
         ...(isWorkerName(name) ? worker : { role }),

@@ -26,12 +26,12 @@ export interface SweptEdit {
     readonly refusalOfRevert?: (scene: Scene) => RegExp | undefined;
 }
 
-const SMALL = { cp: "c1", pools: { pool: "w1 w2" }, plane: { defaults: "v1" } } satisfies SceneStart;
+const SMALL = { cp: "c1", pools: { pool: "w1 w2" } } satisfies SceneStart;
 const BALANCED = {
     ...SMALL,
     cp: "c1 c2 c3",
     balancer: "nlb",
-    plane: { defaults: "v1", hooks: BALANCER_HOOKS },
+    plane: { hooks: BALANCER_HOOKS },
 } satisfies SceneStart;
 
 /** The k0s processes that ran before an edit. */

@@ -2,15 +2,11 @@
  * What the simulated user of `--mode operator` has requested and permitted. The invariants know only this and the
  * simulation.
  */
-import { omitUndefined } from "../../../../provider/basics/omit-undefined";
 import type { DrainRule } from "../../../../provider/model/inputs";
 import { isWorkerName } from "../../engine/queries";
 import type { Scene } from "../../engine/scene";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import type { App } from "../../sim";
-
-/** The values of the input `drain.protection`. */
-export type Protection = "strict" | "standard";
 
 /**
  * `rebuild` is a delete-first replacement on the same machine. If one run adds the new nodes and a second run removes
@@ -21,7 +17,6 @@ export type ChangeKind = "replacement" | "rebuild" | "shrink" | "reboot";
 export class UserIntent {
     /** The host names and addresses in the current run's overrides: `PULUMI_MKE_*` variables that accept a loss. */
     accepted: readonly string[] = [];
-    deleteLocalData: true | "recreate" | undefined;
     /** Each selector has the form `app=<name>`. */
     rules: readonly DrainRule[] = [];
     concurrency = 1;
@@ -29,33 +24,23 @@ export class UserIntent {
     /** `program` is the program of the current run, without its `drain` input. */
     constructor(
         private readonly scene: Scene,
-        readonly protection: Protection,
         public kind: ChangeKind,
         public program: SceneProgram,
     ) {}
 
-    /** In a shrink under the default protection, most losses cause only a warning. */
-    get toleratesLosses(): boolean {
-        return this.protection === "standard" && this.kind === "shrink";
-    }
-
     /** The `drain` input, without the values that are defaults. */
     get drain(): object {
-        const { protection, deleteLocalData, concurrency, rules } = this;
+        const { concurrency, rules } = this;
         return {
-            ...(protection === "strict" && { protection }),
-            ...omitUndefined({ deleteLocalData }),
             ...(rules.length > 0 && { rules }),
             ...(concurrency > 1 && { concurrency }),
         };
     }
 
     /** Returns what the user has asked for the application's local volumes. */
-    fateOf({ options: { name } }: App): DrainRule["volumes"] | true {
-        return (
-            this.rules.find(({ selector = `app=${name}`, volumes }) => volumes && selector === `app=${name}`)
-                ?.volumes ?? this.deleteLocalData
-        );
+    fateOf({ options: { name } }: App): DrainRule["volumes"] {
+        return this.rules.find(({ selector = `app=${name}`, volumes }) => volumes && selector === `app=${name}`)
+            ?.volumes;
     }
 
     /** Returns whether an override accepts the losses that removing this host causes. */

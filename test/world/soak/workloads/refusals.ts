@@ -10,8 +10,6 @@ import { isDirectory } from "./rules";
 /** A refusal is justified if the request would lose a local volume, or leave a zonal volume's zone without a worker. */
 export function mayBeRefused(scene: Scene, intent: UserIntent): boolean {
     const leaving = scene.sim.hosts.map(({ name }) => name).filter((name) => scene.node(name) && intent.removes(name));
-    const demandsCopies = intent.deleteLocalData === "recreate" || intent.rules.length > 0;
-    if (intent.toleratesLosses && leaving.length === 1 && !demandsCopies) return false;
     const workers = workersOf(intent.program);
     const losesVolume = (app: App): boolean => {
         if (intent.kind === "rebuild" || !leaving.some((name) => claimsOn(app, name).length > 0)) return false;
