@@ -102,7 +102,8 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
 
 function classifyShortfall(workload: ObservedWorkload, pod: WorkloadPod | undefined, drain: DrainContext): LossKind {
     const { removal, claimsToRecreate = [], movedClaims = [] } = drain;
-    const causeWithoutPod = isBuiltIn(workload) ? "starting" : "no-pod";
+    const causeUnderOperator = workload.mayBeBatch ? "no-batch-pod" : "no-pod";
+    const causeWithoutPod = isBuiltIn(workload) ? "starting" : causeUnderOperator;
     const cause = pod === undefined ? causeWithoutPod : causeOf(pod, drain);
     if (cause === "unschedulable" && removal !== undefined) {
         if (removal.remainingNames.length === 0 && workload.namespace === "kube-system") return "no-nodes";

@@ -164,7 +164,6 @@ async function recordUnrecovered(
 ): Promise<void> {
     for (const { workload: name } of shortfalls.filter(({ kind }) => kind === "no-pod")) {
         const workloads = drainRecord.workloads.filter((workload) => workloadName(workload) === name);
-        if (workloads.some(({ mayBeBatch }) => mayBeBatch)) continue;
         await writeDrainRecord(kube, {
             nodeName: name,
             writtenAt: kube.now(),
