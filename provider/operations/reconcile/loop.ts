@@ -34,6 +34,7 @@ import { settleClusterEffects } from "./operation";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
 import { retryScopeOf } from "./retry-scope";
 import {
+    isConnectionLost,
     type RefusedOutcome,
     type RetryRequest,
     type RoundOutcome,
@@ -117,6 +118,8 @@ async function runRoundAndCloseSession<T>(
     try {
         return await round(session);
     } catch (error) {
+        // Otherwise a retry could be handed the recent inspection of the same helper.
+        if (isConnectionLost(error)) session.cluster.invalidateCache();
         return avoidRejectingHelper(session, error) ?? toRetryOrThrow(error, node, session.isHelperRemoved());
     } finally {
         // Concurrent operations read these two fields, which are valid for one round only.
