@@ -58,7 +58,9 @@ describe("the folders of the provider", () => {
         };
         const loaded = FILES.flatMap((from) => loadedBy(from).map((of) => ({ from, of })));
         assert.ok(loaded.some(({ of }) => of === "ssh2"));
-        assert.deepEqual(loaded.filter(({ of }) => !(of in dependencies)).map(inWords), []);
+        const isInstalled = (specifier: string): boolean =>
+            Object.keys(dependencies).some((name) => specifier === name || specifier.startsWith(`${name}/`));
+        assert.deepEqual(loaded.filter(({ of }) => !isInstalled(of)).map(inWords), []);
     });
 });
 

@@ -49,6 +49,8 @@ describe("the steps of a dry run", function () {
                 assert.ok(removed.includes(stage), stage);
                 removed.splice(removed.lastIndexOf(stage), 1);
             }
+            // The drain slot reads the workloads too, before the listed step of that name.
+            removed.splice(removed.indexOf("noting the workloads"), 1);
             assertListed(there.delete, removed);
             assert.ok(removed.includes("running afterRemove"));
         });

@@ -114,6 +114,8 @@ describe("removing a worker", () => {
             "w1 writeMarker worker remove",
             "kube node w1",
             "kube setUnschedulable w1 true",
+            'kube annotateNode w1 {"pulumi-mke/excluded-from-balancers":"true"}',
+            'kube labelNode w1 {"node.kubernetes.io/exclude-from-external-load-balancers":"true"}',
             "lock assertHeld",
             "kube podsOn w1",
             "kube node w1",
@@ -164,15 +166,16 @@ describe("removing a worker", () => {
         assert.deepEqual(callsStartingWith(world.calls, "w1 reset", "w1 cleanUp"), []);
     });
 
-    describe("with a drain that must succeed and does not", () => {
+    describe("with a drain that times out", () => {
         const blocking = { ownerKind: "ReplicaSet", phase: "Running", mirror: false, deleting: false, finalizers: [] };
 
         function blockedScene({ timeout = 0, evict = (): void => undefined } = {}): OperationFixture {
-            const drain = { ...workerScene().operation.inputs.drain, timeout, onFailure: "fail" as const };
+            const drain = { ...workerScene().operation.inputs.drain, timeout };
             const blocked = async () => (evict(), { blocked: "not now" });
             const world = workerScene({ inputs: { drain }, kube: { evict: blocked } });
             world.kube.pods = [{ namespace: "shop", name: "db", uid: "uid-db", ...blocking }];
-            return world;
+            const handover = { kind: "shrink", isServing: true, successors: [], isStillDeclared: false } as const;
+            return { ...world, operation: { ...world.operation, handover } };
         }
 
         const w1 = (world: OperationFixture) => world.kube.nodes.find(({ name }) => name === "w1");
@@ -181,25 +184,30 @@ describe("removing a worker", () => {
             const world = blockedScene();
             await assert.rejects(remove(world), (error: Error) => {
                 assert.ok(error instanceof TimeoutError);
-                assert.match(error.message, /Node w1 is schedulable again, because the operation stopped there\.$/);
+                assert.match(error.message, /Node w1 is schedulable again, because the operation stopped there\.$/m);
                 return true;
             });
             assert.deepEqual(callsStartingWith(world.calls, "w1 service", "kube delete", "w1 reset"), []);
             assert.deepEqual([w1(world)?.unschedulable, w1(world)?.annotations], [false, {}]);
-            assert.deepEqual(stagesOf(world).slice(-3), ["cordoning", "draining", "un-cordoning"]);
+            assert.deepEqual(stagesOf(world).slice(-4), [
+                "cordoning",
+                "draining",
+                "un-cordoning",
+                "recording the operation",
+            ]);
         });
 
         it("leaves somebody else's cordon alone", async () => {
             const world = blockedScene();
             world.kube.nodes = world.kube.nodes.map((one) => ({ ...one, unschedulable: true }));
-            await assert.rejects(remove(world), /Node w1 stays cordoned, because another client cordoned it\.$/);
+            await assert.rejects(remove(world), /Node w1 stays cordoned, because another client cordoned it\.$/m);
             assert.equal(w1(world)?.unschedulable, true);
         });
 
         it("leaves a Node cordoned that is NotReady", async () => {
             const world = blockedScene();
             world.kube.nodes = world.kube.nodes.map((one) => ({ ...one, ready: false }));
-            await assert.rejects(remove(world), /Node w1 stays cordoned, because it is NotReady\.$/);
+            await assert.rejects(remove(world), /Node w1 stays cordoned, because it is NotReady\.$/m);
             assert.equal(w1(world)?.unschedulable, true);
         });
 

@@ -6,7 +6,7 @@ import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { withEnvironment } from "../world/support/ssh-agent";
 import { addDatabase, LiveScene } from "./live-scene";
 
-const MUST_DRAIN = { drain: { onFailure: "fail", protection: "none" } };
+const UNPROTECTED = { drain: { protection: "none" } };
 const OLDER = { k0s: "v1.36.2+k0s.0" };
 const UPGRADE = { upgrade: "in-place", k0s: { version: K0S_VERSION } };
 
@@ -23,10 +23,11 @@ describe("the live preview of a replacement", () => {
         await assert.rejects(unfit, { name: "RefusedError", message: /CPUs: \d+ found, 64 required/ });
     });
 
-    it("fails if a budget is certain to hold a drain that must succeed", async () => {
-        await scene.adopt(["w1"], MUST_DRAIN);
+    it("fails if a budget is certain to hold the drain of a delete-first replacement", async () => {
+        const drain = { rules: [{ selector: "app=db", volumes: "discard" }] };
+        await scene.adopt(["w1"], { drain });
         addDatabase(scene.sim, "w1", 2);
-        const preview = scene.preview("w1", { ...MUST_DRAIN, nodeName: "other" });
+        const preview = scene.preview("w1", { drain, nodeName: "other" });
         await assert.rejects(preview, { name: "RefusedError", message: /budget shop\/db holds db-0: it requires all/ });
     });
 
@@ -39,20 +40,11 @@ describe("the live preview of a replacement", () => {
         });
     });
 
-    it("only warns of that volume while the new host is unknown", async () => {
+    it("fails for that volume, or for a budget, although the new host is unknown", async () => {
         await scene.adopt(["w1"]);
-        addDatabase(scene.sim, "w1", 1);
-        assert.match(
-            await scene.preview("w1", { host: UNKNOWN }),
-            /^w1: warning: .* would be refused: .*\s+volume disk/m,
-        );
-    });
-
-    it('fails for that volume, or for a budget, under "v1" although the new host is unknown', async () => {
-        await scene.adopt(["w1"], { defaults: "v1" });
         const preview = (drain: unknown): Promise<string> => {
             scene.newRun();
-            return scene.preview("w1", { defaults: "v1", host: UNKNOWN, drain, intent: {} });
+            return scene.preview("w1", { host: UNKNOWN, drain, intent: {} });
         };
         assert.match(await preview({}), /the removal of \S+ passes the preview's checks/);
         addDatabase(scene.sim, "w1", 2);
@@ -63,35 +55,35 @@ describe("the live preview of a replacement", () => {
         assert.match(await preview(UNKNOWN), /warning: .* would be refused/);
     });
 
-    it('fails under "v1" for the Node of a terminated instance that no stack manages', async () => {
-        await scene.adopt(["w1"], { defaults: "v1" });
+    it("fails for the Node of a terminated instance that no stack manages", async () => {
+        await scene.adopt(["w1"]);
         scene.host("w2");
         scene.sim.addJoinedNode("w2", "worker");
         scene.sim.getHost("w2").powerOff();
         scene.sim.advance(400);
-        await assert.rejects(scene.preview("w1", { defaults: "v1", host: UNKNOWN }), {
+        await assert.rejects(scene.preview("w1", { host: UNKNOWN }), {
             message: /kubectl delete node w2/,
         });
     });
 
-    it('fails under "v1" for a dead machine whose removal is not permitted', async () => {
-        await scene.adopt(["w1"], { defaults: "v1" });
+    it("fails for a dead machine whose removal is not permitted", async () => {
+        await scene.adopt(["w1"]);
         scene.sim.getHost("w1").powerOff();
         scene.sim.advance(400);
-        await assert.rejects(scene.preview("w1", { defaults: "v1", host: UNKNOWN }), {
+        await assert.rejects(scene.preview("w1", { host: UNKNOWN }), {
             message: /PULUMI_MKE_REMOVE_UNREACHABLE/,
         });
     });
 
-    it("warns of that budget and of local volumes if the removal runs last and protects nothing", async () => {
-        await scene.adopt(["w1"], MUST_DRAIN);
+    it("warns of a budget and of local volumes if the removal protects nothing", async () => {
+        await scene.adopt(["w1"], UNPROTECTED);
         addDatabase(scene.sim, "w1", 2);
-        const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
+        const output = await scene.preview("w1", { ...UNPROTECTED, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
         assert.match(output, /^w1: warning: the removal would strand data\s+volume disk .*pod shop\/db-0/m);
         assert.match(
             output,
-            /^w1: warning: the drain of Node w1 would be held: .*\n +after 300 s the operation fails$/m,
+            /^w1: warning: the drain of Node w1 would be held: .*\n +after 300 s the pods are stopped anyway$/m,
         );
     });
 
@@ -200,24 +192,29 @@ describe("the live preview of an update", () => {
         assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files\s+\/etc\/audit\.yaml/);
     });
 
-    it("fails for a budget that holds an upgrade's drain, whatever `drain.onFailure` is", async () => {
+    it("fails for a budget that holds an upgrade's drain, even without protection", async () => {
         await scene.adopt(["w1", "w2"], {}, OLDER);
         addDatabase(scene.sim, "w1", 2);
-        await assert.rejects(scene.preview("w1", UPGRADE), { message: /budget shop\/db holds db-0/ });
+        await assert.rejects(scene.preview("w1", { ...UPGRADE, ...UNPROTECTED }), {
+            message: /budget shop\/db holds db-0/,
+        });
     });
 
     it("only warns of that budget if an operator may release its pods", async () => {
         await scene.adopt(["w1", "w2"], {}, OLDER);
         addDatabase(scene.sim, "w1", 2, "Cluster");
-        const output = await scene.preview("w1", { ...UPGRADE, ...MUST_DRAIN });
+        const output = await scene.preview("w1", UPGRADE);
         assert.match(output, /^w1: live: upgrades w1 from .* \(not checked: the new k0s binary\)$/m);
         assert.match(output, /^w1: warning: the drain [^]* unless an operator releases [^]* the operation fails$/m);
     });
 
-    it("warns of an unreachable host, unless no change needs the host", async () => {
+    it("fails for an unreachable host, unless no change needs the host", async () => {
         await scene.adopt(["w1"]);
         scene.sim.getHost("w1").powerOff();
-        assert.match(await scene.preview("w1", { labels: { a: "b" } }), /^w1: warning: the update would be refused/);
+        await assert.rejects(scene.preview("w1", { labels: { a: "b" } }), {
+            name: "RefusedError",
+            message: /the update would be refused[^]*Run again once SSH works/,
+        });
         assert.match(await scene.preview("w1", { adopt: "never" }), /^w1: live: .* settings are only stored$/);
     });
 });
@@ -225,11 +222,11 @@ describe("the live preview of an update", () => {
 describe("the live preview of a delete", () => {
     const scene = new LiveScene();
 
-    it("identifies the node by its marker, and warns of what would hold its drain", async () => {
+    it("identifies the node by its marker, and warns of its volume and of what would hold its drain", async () => {
         await scene.adopt(["c1", "w1"]);
         addDatabase(scene.sim, "w1", 1);
         const output = await scene.previewDelete("w1");
-        assert.match(output, /^w1: live: the removal of 10\.77\.0\.21 passes its other checks$/m);
+        assert.match(output, /^w1: warning: the removal of 10\.77\.0\.21 would be refused: .*\s+volume disk/m);
         assert.match(output, /^w1: warning: .* shop\/db holds db-0: 1 of 2 pods are healthy, and it requires 1$/m);
     });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach } from "mocha";
 import { logInto } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
-import { withSelectedDefaults } from "../../provider/model/options/defaults";
+import { withPoolConcurrency } from "../../provider/model/options/defaults";
 import type { RawObject } from "../../provider/model/raw-object";
 import type { NodeKind } from "../../provider/model/inputs";
 import { previewLive } from "../../provider/preview/live";
@@ -111,7 +111,7 @@ export class LiveScene {
     }
 
     private checked(kind: NodeKind, written: RawObject): RawObject {
-        const given = withSelectedDefaults(written);
+        const given = withPoolConcurrency(written);
         const { inputs, failures } = check(kind, given);
         assert.deepEqual(failures, []);
         this.run.program.recordCheck(kind, {}, given, inputs);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type * as pulumi from "@pulumi/pulumi";
-import { afterEach, describe, it } from "mocha";
+import { afterEach, beforeEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { logInto } from "../../provider/basics/log";
 import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
@@ -14,6 +14,7 @@ import {
     MkeWorkerPool,
     type MkeWorkerPoolArgs,
 } from "../../sdk";
+import { setEnvironment } from "../world/support/environment";
 import { resolveOutput, startMocks } from "../world/support/mocks";
 import { storedOutputs } from "../world/support/node-builders";
 
@@ -74,10 +75,14 @@ async function preview(state: State, declare: Declare, run = new Run(), more: Ra
 const edit = async (before: Declare, after: Declare, found = {}) => preview(await stateOf(before, found), after);
 const refusal = (pattern: RegExp) => (error: unknown) => error instanceof RefusedError && pattern.test(error.message);
 
-const UNPROTECTED = '\n  Persistent volumes there are not protected unless `drain.protection` is "strict".';
-
 describe("the offline preview", () => {
-    afterEach(() => logInto(undefined));
+    let restoreEnvironment: () => void;
+
+    beforeEach(() => void (restoreEnvironment = setEnvironment({ PULUMI_MKE_PREVIEW: "offline" })));
+    afterEach(() => {
+        restoreEnvironment();
+        logInto(undefined);
+    });
 
     it("prints nothing for an unchanged program, also on state without a manifest", async () => {
         const state = await stateOf(program());
@@ -133,9 +138,9 @@ describe("the offline preview", () => {
     it("names each departing host once, and warns only if a whole pool goes", async () => {
         assert.equal(
             await edit(program(), program({}, { hosts: W.slice(1) })),
-            `w: no longer listed: 10.0.2.1 will be drained, removed and ERASED${UNPROTECTED}\n`,
+            `w: no longer listed: 10.0.2.1 will be drained, removed and ERASED\n`,
         );
-        const whole = `w: warning: the whole pool (2 workers) goes: 10.0.2.1, 10.0.2.2 will be drained, removed and ERASED${UNPROTECTED}\n`;
+        const whole = `w: warning: the whole pool (2 workers) goes: 10.0.2.1, 10.0.2.2 will be drained, removed and ERASED\n`;
         assert.equal(await edit(program(), program({}, { hosts: [] })), whole);
         assert.equal(await edit(program(), program({}, null)), whole);
         assert.doesNotMatch(await edit(program(), program({}, { hosts: ["10.0.2.9"] })), /warning/);

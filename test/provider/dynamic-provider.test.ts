@@ -9,6 +9,7 @@ import { CallError, DynamicProvider, type Properties } from "../world/support/dy
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
 import { checkedInputs, MINIMAL_INPUTS, storedOutputs } from "../world/support/node-builders";
 import { root } from "../world/support/root";
+import { withEnvironment } from "../world/support/ssh-agent";
 import { stubText } from "../world/support/stub-text";
 
 describe("the dynamic-provider process", () => {
@@ -16,7 +17,8 @@ describe("the dynamic-provider process", () => {
     let texts: Record<"controller" | "worker", string>;
 
     before(async () => {
-        process = await DynamicProvider.start();
+        // These nodes have no machines.
+        process = await withEnvironment({ PULUMI_MKE_PREVIEW: "offline" }, () => DynamicProvider.start());
         texts = { controller: await stubText("controller"), worker: await stubText("worker") };
     });
 
@@ -72,7 +74,7 @@ describe("the dynamic-provider process", () => {
         assert.deepEqual(another.output, ["n: drift: k0scontroller is stopped"]);
     });
 
-    it("loads neither SSH, Kubernetes nor etcd for check and diff", async () => {
+    it("loads neither SSH, Kubernetes nor etcd for an offline check and diff", async () => {
         await process.check({}, withText(MINIMAL_INPUTS));
         await process.diff(withText(storedOutputs()), withText(checkedInputs()));
         const list = handler(`{ check: async () => ({ inputs: { loaded: ${LOADED_SCRIPTS} } }) }`);

@@ -6,6 +6,7 @@ import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
 import { otherDrift } from "../../provider/model/drift";
+import type { NodeKind } from "../../provider/model/inputs";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
 import { checkedInputs, storedOutputs } from "../world/support/node-builders";
@@ -20,7 +21,9 @@ function compare(before: RawObject, after: RawObject, found: Partial<ObservedOut
     return diff(storedOutputs(checkedInputs(before, kind), found), checkedInputs(after, kind), silentLog);
 }
 
-const EFFECTS = Object.fromEntries(Object.entries(NODE_FIELDS.controller).map(([name, { effect }]) => [name, effect]));
+/** `defaults` is never stored, so it cannot change. */
+const storedFields = (kind: NodeKind) => Object.entries(NODE_FIELDS[kind]).filter(([name]) => name !== "defaults");
+const EFFECTS = Object.fromEntries(storedFields("controller").map(([name, { effect }]) => [name, effect]));
 
 /** A checked value for every input, unlike the default, and alike only where it is the same input. */
 const OTHER: Readonly<Record<string, RawObject>> = {
@@ -40,9 +43,8 @@ const OTHER: Readonly<Record<string, RawObject>> = {
     taints: { taints: ["a:NoSchedule"] },
     startupTaints: { startupTaints: ["b:NoSchedule"] },
     upgrade: { upgrade: "never" },
-    defaults: { defaults: "v1" },
     waitFor: { waitFor: "registered" },
-    preview: { preview: "live" },
+    preview: { preview: "offline" },
     k0sConfig: { k0sConfig: { spec: { network: { provider: "calico" } } } },
     drain: { drain: { timeout: 1 } },
     hooks: { hooks: { beforeAdd: ["true"] } },
@@ -66,7 +68,7 @@ const OTHER: Readonly<Record<string, RawObject>> = {
 describe("diff", () => {
     it("is tested with every input, whose effect is the same for both kinds of node", () => {
         assert.deepEqual(Object.keys(OTHER).sort(), Object.keys(EFFECTS).sort());
-        for (const [name, { effect }] of Object.entries(NODE_FIELDS.worker)) assert.equal(effect, EFFECTS[name], name);
+        for (const [name, { effect }] of storedFields("worker")) assert.equal(effect, EFFECTS[name], name);
     });
 
     it("takes inputs of an earlier version for what they mean today, as at the end of a refresh", () => {
@@ -335,9 +337,8 @@ describe("docs/inputs.md", () => {
         const { controllers: _, connection: __, ...limits } = cluster as RawObject;
         for (const [name, value] of leaves({ ...inputs, cluster: limits })) {
             const cell = typeof value === "string" ? value : JSON.stringify(value);
-            // Writing this default out would waive `drain.protection`, so the page does not show it as one.
-            const shown = name === "drain.onFailure" ? "unset" : `\`${escaped(cell)}\``;
-            const row = new RegExp(`^\\| \`${name}\` .*\\| ${shown} \\|`, "m");
+            // `drain.concurrency` has this value only without a pool.
+            const row = new RegExp(`^\\| \`${name}\` .*\\| ([^|]*, else )?\`${escaped(cell)}\` \\|`, "m");
             assert.match(text, row);
         }
     });

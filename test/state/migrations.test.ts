@@ -6,11 +6,10 @@ import { diff } from "../../provider/state/diff";
 import {
     assertSupportedSchema,
     hasNewerSchema,
-    applyMigrations,
+    migrateInputs,
     migrateOutputs,
     type Migration,
     SCHEMA_VERSION,
-    schemaVersionOf,
 } from "../../provider/state/migrations";
 import type { RawObject } from "../../provider/model/raw-object";
 import { checkedInputs, storedOutputs } from "../world/support/node-builders";
@@ -36,13 +35,13 @@ describe("outputs of an earlier version", () => {
 
     it("are of the first version where they do not say", () => {
         for (const schemaVersion of [undefined, null, 0, -1, NaN, "2", {}]) {
-            assert.equal(schemaVersionOf({ schemaVersion }), 1);
+            assert.deepEqual(migrateOutputs({ address: "a", schemaVersion }, RENAMES), { host: "a", schemaVersion: 3 });
         }
     });
 
     it("lie beside inputs of that version, which have none of their own", () => {
-        assert.deepEqual(applyMigrations({ tags: {} }, 2, RENAMES), { labels: {} });
-        assert.deepEqual(applyMigrations({ labels: {} }, 2, RENAMES), { labels: {} });
+        assert.deepEqual(migrateInputs({ tags: {} }, RENAMES), { labels: {} });
+        assert.deepEqual(migrateInputs({ labels: {} }, RENAMES), { labels: {} });
     });
 
     it("are no reason to touch a node", () => {

@@ -21,11 +21,10 @@ describeReal("@long node removal, with the objects", (real) => {
             spec: { containers: [{ name: "c", image: "none" }], ...spec },
         });
 
-    /** Its waits time out after the first check. */
+    /** Its waits fail after the first check. */
     function operationOn(nodeName: string): Operation {
-        const { cluster, inputs, ...operation } = withTimeouts(buildOperation().operation, 0);
-        const drain = { ...inputs.drain, onFailure: "fail" } as const;
-        return { ...operation, nodeName, inputs: { ...inputs, drain }, cluster: { ...cluster, kube: real.open() } };
+        const { cluster, ...operation } = withTimeouts(buildOperation().operation, 0);
+        return { ...operation, nodeName, requiresCompleteDrain: true, cluster: { ...cluster, kube: real.open() } };
     }
 
     it("treats an eviction in a terminating namespace as one to retry", async () => {

@@ -6,7 +6,6 @@ import { type ClaimFacts, findClaims } from "../../../provider/decide/api-access
 import type { Handover } from "../../../provider/model/drains/handover";
 
 describe("the loss of a route to the API", () => {
-    const V1 = { defaults: "v1", allowStrandedWorkers: false } as const;
     const HEALTHY = { health: "healthy" } as const;
     const REPLACED: Handover = { kind: "replacement", isServing: true, successors: [], isStillDeclared: true };
     const deleteFirst = (hasOtherAddress: boolean): Partial<Handover> => ({
@@ -26,12 +25,14 @@ describe("the loss of a route to the API", () => {
     ];
     for (const [what, handover, stops] of removals)
         it(`${stops ? "stops" : "does not stop"} ${what}`, () => {
-            assert.equal(mayStayForRoute(V1, HEALTHY, { ...REPLACED, ...handover }), stops);
+            assert.equal(
+                mayStayForRoute({ allowStrandedWorkers: false }, HEALTHY, { ...REPLACED, ...handover }),
+                stops,
+            );
         });
 
-    it('stops nothing without "v1", or with allowStrandedWorkers', () => {
-        for (const inputs of [{ allowStrandedWorkers: false }, { ...V1, allowStrandedWorkers: true }])
-            assert.equal(mayStayForRoute(inputs, HEALTHY, REPLACED), false);
+    it("stops nothing with allowStrandedWorkers", () => {
+        assert.equal(mayStayForRoute({ allowStrandedWorkers: true }, HEALTHY, REPLACED), false);
     });
 });
 

@@ -42,16 +42,18 @@ describe("the severity of a refusal in a live preview", () => {
 
 describe("a disruption budget in a live preview", () => {
     const rows = [
-        [true, "fail", {}, true],
-        [false, "fail", {}, false],
-        [true, "continue", {}, false],
-        [true, undefined, {}, false],
-        [true, "fail", { runsLast: true }, false],
-        [true, "fail", { isTentative: true }, false],
+        [true, true, {}, true],
+        [false, true, {}, false],
+        [true, false, {}, false],
+        [true, true, { runsLast: true }, false],
+        [true, true, { isTentative: true }, false],
     ] as const;
-    for (const [isPermanent, onFailure, circumstances, isFatal] of rows) {
-        it(`${isFatal ? "fails" : "does not fail"} it with ${JSON.stringify({ isPermanent, onFailure, ...circumstances })}`, () => {
-            assert.equal(isDrainFatal({ isPermanent }, onFailure, { earlierSteps: [], ...circumstances }), isFatal);
+    for (const [isPermanent, failsOnTimeout, circumstances, isFatal] of rows) {
+        it(`${isFatal ? "fails" : "does not fail"} it with ${JSON.stringify({ isPermanent, failsOnTimeout, ...circumstances })}`, () => {
+            assert.equal(
+                isDrainFatal({ isPermanent }, failsOnTimeout, { earlierSteps: [], ...circumstances }),
+                isFatal,
+            );
         });
     }
 });

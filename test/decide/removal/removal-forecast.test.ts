@@ -16,7 +16,7 @@ describe("the forecast of a dropped node's removal", () => {
     it("fails over a budget only if the budget is final and the losses are certain", () => {
         const contexts = [certain, { ...dropped, areBudgetsFinal: true }, { ...certain, areBudgetsFinal: true }];
         assert.deepEqual(
-            contexts.map((context) => isDrainFatal({ isPermanent: true }, "fail", context)),
+            contexts.map((context) => isDrainFatal({ isPermanent: true }, true, context)),
             [false, false, true],
         );
     });

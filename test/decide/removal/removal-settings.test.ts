@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type RemovalSources, removalSettings } from "../../../provider/decide/removal/removal-settings";
-import { check, completeInputs } from "../../../provider/inputs/check";
+import { completeInputs } from "../../../provider/inputs/check";
 import type { DrainInputs } from "../../../provider/model/inputs";
 import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 
-const DEFAULTS: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "continue", concurrency: 1 };
-const RECREATE = { deleteLocalData: true, recreateClaims: true } as const;
+const DEFAULTS: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, protection: "strict", concurrency: 1 };
+const PERMISSIVE = { protection: "none", rules: [{ namespace: "db", volumes: "discard" }] } as const;
+const REVOKED = { rules: [{ namespace: "db" }] };
 
 const WORKER = completeInputs("worker", { host: "w1", owner: "a/b/c/w1", cluster: { controllers: ["c1"] } });
 
@@ -14,7 +15,7 @@ function dropped(...remaining: readonly RawObject[]): RemovalSources {
     const declarations = remaining.map((drain) => ({ inputs: { role: "worker" }, drain }));
     return {
         resource: { inputs: {} },
-        dropped: { component: undefined, remaining: declarations, hasStrictComponent: false },
+        dropped: { component: undefined, remaining: declarations },
     };
 }
 
@@ -24,43 +25,14 @@ function drainOf(stored: Partial<DrainInputs>, sources: RemovalSources): DrainIn
 
 describe("the drain settings of a delete", () => {
     for (const [title, stored, program, isFromNodeResource, expected] of [
-        [
-            "take an explicit continue for none",
-            { protection: "strict" },
-            { onFailure: "continue" },
-            true,
-            { protection: "none" },
-        ],
-        [
-            "prefer an explicit protection",
-            {},
-            { onFailure: "continue", protection: "strict" },
-            true,
-            { protection: "strict" },
-        ],
-        ["keep a stored strict", { protection: "strict" }, {}, true, { protection: "strict" }],
-        [
-            "keep a stored strict while the new value is unknown",
-            { protection: "strict" },
-            { protection: UNKNOWN },
-            true,
-            { protection: "strict" },
-        ],
-        ["revoke permissions that the resource omits", { ...RECREATE, protection: "none" }, {}, true, {}],
-        ["revoke permissions that a dropped host's pool omits", { ...RECREATE, protection: "none" }, {}, false, {}],
-        [
-            "keep a dropped host's own deleteLocalData: true",
-            { deleteLocalData: true },
-            {},
-            false,
-            { deleteLocalData: true },
-        ],
-        ["replace recreate with true", RECREATE, { deleteLocalData: true }, false, { deleteLocalData: true }],
-        ["read recreate from the program", {}, { deleteLocalData: "recreate" }, false, RECREATE],
+        ["take the program's protection", {}, { protection: "none" }, true, { protection: "none" }],
+        ["are strict while the new protection is unknown", { protection: "none" }, { protection: UNKNOWN }, true, {}],
+        ["revoke permissions that the resource omits", PERMISSIVE, {}, true, REVOKED],
+        ["revoke permissions that a dropped host's pool omits", PERMISSIVE, {}, false, REVOKED],
     ] as const) {
         it(title, () => {
             const declaration = { inputs: {}, drain: program };
-            const fromComponent = { component: declaration, remaining: [], hasStrictComponent: false };
+            const fromComponent = { component: declaration, remaining: [] };
             const merged = drainOf(
                 stored,
                 isFromNodeResource ? { resource: declaration } : { resource: { inputs: {} }, dropped: fromComponent },
@@ -72,10 +44,15 @@ describe("the drain settings of a delete", () => {
     it("take the strictest protection and the longest timeout for a dropped pool, but no permission", () => {
         const drain = drainOf(
             { protection: "none" },
-            dropped({ protection: "none", deleteLocalData: "recreate" }, { timeout: 900 }),
+            dropped({ protection: "none", rules: [{ volumes: "discard" }] }, { timeout: 900 }),
         );
-        // The default protection, which depends on the controllers' `defaults`.
         assert.deepEqual(drain, { ...DEFAULTS, timeout: 900, inheritedMoves: [[]] });
+    });
+
+    it("waive the protection for a dropped pool only if the remaining workers waive it too", () => {
+        const remaining = dropped({ protection: "none" });
+        assert.equal(drainOf({ protection: "none" }, remaining).protection, "none");
+        assert.equal(drainOf({}, remaining).protection, "strict");
     });
 
     it("inherit only what the moves of the remaining nodes select", () => {
@@ -90,26 +67,6 @@ describe("the drain settings of a delete", () => {
     });
 
     it("stay as they are stored if no other node remains", () => {
-        const stored = { protection: "none", rules: [{ volumes: "discard" }], ...RECREATE } as const;
-        assert.deepEqual(drainOf(stored, dropped()), { ...DEFAULTS, ...stored });
+        assert.deepEqual(drainOf(PERMISSIVE, dropped()), { ...DEFAULTS, ...PERMISSIVE });
     });
-});
-
-describe("the input drain.deleteLocalData", () => {
-    const checkDrain = (drain: unknown) =>
-        check("worker", { host: "w1", owner: "a/b/c/w1", cluster: { controllers: ["c1"] }, drain });
-
-    it("stays a boolean in the outputs, which are valid inputs again", () => {
-        const { inputs } = checkDrain({ deleteLocalData: "recreate" });
-        assert.deepEqual(inputs["drain"], { ...DEFAULTS, ...RECREATE });
-        assert.deepEqual(checkDrain(inputs["drain"]), { inputs, failures: [] });
-    });
-
-    for (const [drain, reason] of [
-        [{ deleteLocalData: "always" }, /must be true, false or "recreate", got "always"/],
-        [{ deleteLocalData: "recreate", enabled: false }, /cannot be "recreate" with drain.enabled: false/],
-    ] as const) {
-        it(`is rejected in ${JSON.stringify(drain)}`, () =>
-            assert.match(checkDrain(drain).failures[0]?.reason ?? "", reason));
-    }
 });

@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type PendingWork, blockingWorkOf, planChangeSequence } from "../../../provider/decide/rollout/change-sequence";
-import { isHealthyBaseline } from "../../../provider/decide/health/system-pods";
 import { computeChanges } from "../../../provider/decide/tasks/changes";
-import { markAllPassed, HEALTH_CHECK } from "../../../provider/model/checks/health";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { workerHost } from "../build";
 import { completeInputs } from "../../../provider/inputs/check";
@@ -62,21 +60,6 @@ describe("the plan of an update", () => {
                 disruption === "none" ? kind : `${kind}:${disruption}`,
             );
             assert.deepEqual([words.join(" "), blockingWorkOf(due, sequence).join(" ")], [expected, holds]);
-        });
-    }
-});
-
-describe("the first worker of a pool", () => {
-    for (const [check, releases] of [
-        [HEALTH_CHECK.address, false],
-        ["pod:kube-proxy", false],
-        ["pod:logs/agent", true],
-    ] as const) {
-        it(`${releases ? "releases" : "does not release"} the others if ${check} failed before`, () => {
-            assert.equal(
-                isHealthyBaseline({ ...markAllPassed([HEALTH_CHECK.ready]), [check]: { status: "failing" } }),
-                releases,
-            );
         });
     }
 });

@@ -25,18 +25,18 @@ describe("drain rules", () => {
         assert.match(suggest({}), /selector: "<a label that you add to the pod>"/);
     });
 
-    it("take each field from the first matching rule that sets it, and the older settings last", () => {
+    it("take each field from the first matching rule that sets it, and `podSelector` last", () => {
         const rules = [
             { namespace: "other", volumes: "discard" },
             { selector: "app=db", order: 0, volumes: "move" },
             { order: 5 },
         ] as const;
-        const settings = { rules, podSelector: "app=db", deleteLocalData: true };
+        const settings = { rules, podSelector: "app=db" };
         assert.deepEqual(
             ["db", "web"].map((app) => treatmentOf(settings, { namespace: "shop", labels: { app } })),
             [
                 { pods: "evict", order: 0, volumes: "move", syncCommands: [] },
-                { pods: "spare", order: 5, volumes: "abandon", syncCommands: [] },
+                { pods: "spare", order: 5, volumes: undefined, syncCommands: [] },
             ],
         );
     });
@@ -56,11 +56,11 @@ describe("drain rules", () => {
         assert.deepEqual(paths, ["[0]", "[1].synced", "[2].synced", "[3].volumes", "[4].selector", "[5].namespace"]);
     });
 
-    it('stop under "strict" whatever stops under "standard"', () => {
+    it('stop under "strict" whatever stops under "basic"', () => {
         for (const kind of ["replacement", "delete-first", "shrink", undefined] as const) {
             const laxer = LOSS_KINDS.filter(
                 (loss) =>
-                    stops({ protection: "standard", kind }, { kind: loss }) &&
+                    stops({ protection: "basic", kind }, { kind: loss }) &&
                     !stops({ protection: "strict", kind }, { kind: loss }),
             );
             assert.deepEqual(laxer, []);

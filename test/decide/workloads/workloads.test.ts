@@ -56,7 +56,7 @@ describe("a workload after a drain", () => {
         const custom = { ...noted, apiVersion: "example.com/v1", kind: "Database", replicas: undefined, pods: [] };
         const shortfall = findShortfall(custom, { nodeName: "w1", lostClaims: [], nodes: [] }) ?? assert.fail();
         const proceeds = (waitedMs: number) =>
-            mayProceed({ protection: "standard", kind: "replacement" }, shortfall, waitedMs);
+            mayProceed({ protection: "basic", kind: undefined }, shortfall, waitedMs);
         assert.deepEqual([59_000, 60_000].map(proceeds), [false, true]);
     });
 
@@ -146,21 +146,20 @@ describe("data on a host", () => {
 describe("the table of what stops a removal", () => {
     const POLICIES = [
         { protection: "strict", kind: "shrink" },
-        { protection: "standard", kind: "replacement" },
-        { protection: "standard", kind: "shrink" },
+        { protection: "basic", kind: undefined },
         { protection: "none", kind: "replacement" },
     ] as const;
     const rows: [LossKind, string][] = [
-        ["volume", "stop stop warn warn"],
-        ["pod-with-data", "stop stop stop warn"],
-        ["pod", "stop warn warn warn"],
-        ["starting", "stop stop warn warn"],
-        ["unschedulable", "stop stop warn warn"],
-        ["no-pod", "stop warn warn warn"],
-        ["next-pod", "stop stop warn warn"],
-        ["anti-affinity", "warn warn warn warn"],
-        ["anti-affinity-fewer-nodes", "stop stop warn warn"],
-        ["daemon-set", "stop stop stop warn"],
+        ["volume", "stop stop warn"],
+        ["pod-with-data", "stop stop warn"],
+        ["pod", "stop warn warn"],
+        ["starting", "stop stop warn"],
+        ["unschedulable", "stop stop warn"],
+        ["no-pod", "stop warn warn"],
+        ["next-pod", "stop stop warn"],
+        ["anti-affinity", "warn warn warn"],
+        ["anti-affinity-fewer-nodes", "stop stop warn"],
+        ["daemon-set", "stop stop warn"],
     ];
     for (const [kind, expected] of rows) {
         it(`has the row "${kind}: ${expected}"`, () => {

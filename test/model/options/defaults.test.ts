@@ -1,30 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { withSelectedDefaults } from "../../../provider/model/options/defaults";
+import { withPoolConcurrency } from "../../../provider/model/options/defaults";
 import { UNKNOWN } from "../../../provider/model/raw-object";
 
-describe('the values of defaults: "v1"', () => {
-    const defaults = "v1";
-
-    it("are strict protection and a live preview", () => {
-        assert.deepEqual(withSelectedDefaults({ defaults }), {
-            defaults,
-            preview: "live",
-            drain: { protection: "strict", concurrency: 1 },
-        });
-    });
+describe("the default of drain.concurrency", () => {
+    it("is 1 without a pool", () => assert.deepEqual(withPoolConcurrency({}), { drain: { concurrency: 1 } }));
 
     for (const [title, inputs] of Object.entries({
-        "a program without the input": { pool: { maxUnavailable: 3 } },
-        "explicit values": {
-            defaults,
-            preview: "offline",
-            pool: { maxUnavailable: 3 },
-            drain: { protection: "none", concurrency: 1 },
-        },
-        "an unknown drain": { defaults, preview: "live", drain: UNKNOWN },
+        "an explicit value": { pool: { maxUnavailable: 3 }, drain: { concurrency: 1 } },
+        "an unknown drain": { drain: UNKNOWN },
     }))
-        it(`leave ${title} unchanged`, () => assert.deepEqual(withSelectedDefaults(inputs), inputs));
+        it(`leaves ${title} unchanged`, () => assert.deepEqual(withPoolConcurrency(inputs), inputs));
 
     for (const [maxUnavailable, concurrency] of [
         [10, 10],
@@ -33,8 +19,8 @@ describe('the values of defaults: "v1"', () => {
         [0, 1],
         ["many", 1],
     ] as const)
-        it(`drain ${concurrency} of 100 workers at once for a maxUnavailable of ${maxUnavailable}`, () => {
-            const { drain } = withSelectedDefaults({ defaults, pool: { maxUnavailable }, intent: { hostCount: 100 } });
-            assert.deepEqual(drain, { protection: "strict", concurrency });
+        it(`is ${concurrency} for 100 workers with a maxUnavailable of ${maxUnavailable}`, () => {
+            const { drain } = withPoolConcurrency({ pool: { maxUnavailable }, intent: { hostCount: 100 } });
+            assert.deepEqual(drain, { concurrency });
         });
 });

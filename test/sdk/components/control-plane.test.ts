@@ -194,24 +194,10 @@ describe("a control plane", () => {
         const plane = await made({ hosts: HOSTS, kubeconfigFailover: true, kubeconfigTlsServerName: "kubernetes" });
         assert.equal(await resolveOutput(plane.kubeconfig), "true kubernetes");
         assert.ok(nodeInputs.includes("host") && !nodeInputs.some((name) => name.startsWith("kubeconfig")));
-        const recommended = new MkeControlPlane("e", { hosts: ["10.0.2.1"], defaults: "v1" });
-        assert.equal(await resolveOutput(recommended.kubeconfig), "true undefined");
-        const pinned = new MkeControlPlane("f", { hosts: ["10.0.3.1"], defaults: "v1", kubeconfigFailover: false });
-        assert.equal(await resolveOutput(pinned.kubeconfig), "false undefined");
+        const byDefault = new MkeControlPlane("e", { hosts: ["10.0.2.1"], defaults: "v1" });
+        assert.equal(await resolveOutput(byDefault.kubeconfig), "undefined undefined");
         const invalid = { hosts: HOSTS, kubeconfigFailover: "yes" as never };
         assert.throws(() => new MkeControlPlane("d", invalid), /`kubeconfigFailover` must be/);
-    });
-
-    it("passes its defaults to a pool that takes its cluster, also through apply", async () => {
-        const { cluster } = await made({ hosts: HOSTS, defaults: "v1" });
-        const clusters = [cluster, cluster.apply((value) => ({ ...value })), { controllers: HOSTS }];
-        const pools = clusters.map(
-            (one, at) => new MkeWorkerPool(`p${at}`, { cluster: one, hosts: [`10.0.2.${at + 1}`] }),
-        );
-        const inherited = pools
-            .flatMap(({ nodes }) => Object.values(nodes))
-            .map((node) => resolveOutput(node.defaults));
-        assert.deepEqual(await Promise.all(inherited), ["v1", "v1", undefined]);
     });
 
     it("lets workers wait until all of it is there, and keeps its limit and its keys to itself", async () => {

@@ -21,9 +21,9 @@ class Machine extends pulumi.CustomResource {
     }
 }
 
-async function declare(optIn: object) {
+async function declare() {
     const { program, dependencies } = await register("test", () => {
-        const cp = new MkeControlPlane("cp", { hosts: HOSTS, ...optIn });
+        const cp = new MkeControlPlane("cp", { hosts: HOSTS });
         const { cluster } = cp;
         const pools = [
             new MkeWorkerPool("linked", { cluster, hosts: { x: new Machine("linked").id } }),
@@ -43,13 +43,9 @@ async function declare(optIn: object) {
 
 describe("the first node of a control plane", () => {
     it("carries the nodes that wait for it, without depending on their machines", async () => {
-        const { carriedBy, dependencies } = await declare({ upgrade: "in-place" });
+        const { carriedBy, dependencies } = await declare();
         assert.deepEqual(carriedBy("cp-a"), [HOSTS.b, "linked", "ordered", "single"]);
         assert.deepEqual([carriedBy("cp-b"), dependencies.get("cp-a")], [undefined, []]);
-    });
-
-    it("carries no workers without bootstrap or upgrade", async () => {
-        assert.deepEqual((await declare({})).carriedBy("cp-a"), [HOSTS.b]);
     });
 
     it("carries their environment, whose proxy a download needs", async () => {

@@ -3,10 +3,10 @@ import { mock } from "node:test";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { InputError } from "../../../provider/basics/errors";
-import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { MkeControlPlane, MkeWorkerPool } from "../../../sdk";
 import { sdk } from "../../../sdk/program-sdk";
 import { resolveOutput, startMocks } from "../../world/support/mocks";
+import { programErrorOf } from "../program-error";
 
 const hosts = ["10.0.1.1"];
 const cluster = { controllers: ["10.0.9.1"] };
@@ -44,6 +44,17 @@ const BOTH: readonly (readonly [string, () => object, string])[] = [
     ],
     ["an Output as strategy", () => ({ strategy: pulumi.output("in-place") }), "`strategy` must be a plain value"],
     ["a misspelt name", () => ({ stratgy: "in-place" }), "`stratgy` is not an input; did you mean strategy?"],
+    ["a host besides hosts", () => ({ host: "10.0.1.2" }), "`host` is not supported here; use hosts"],
+    [
+        "a key in a host's entry",
+        () => ({ hosts: { a: { host: "10.0.1.1", key: "b" } } }),
+        '`hosts["a"].key` is not supported here; use the key in hosts',
+    ],
+    [
+        "a name in a host's entry",
+        () => ({ hosts: { a: { host: "10.0.1.1", name: "b" } } }),
+        '`hosts["a"].name` is not an input; did you mean nodeName?',
+    ],
     ["a machine that is no function", () => ({ machine: {} }), "`machine` must be a function"],
 ];
 
@@ -94,26 +105,26 @@ describe("the inputs of a component", () => {
         }
     });
 
-    it("only cause a warning if an earlier release deployed with them", async () => {
-        const registered = startMocks();
-        const warn = mock.method(sdk.log, "warn", () => Promise.resolve());
-        try {
-            const limits = [0, pulumi.output(0)].map((minControllers, at) =>
-                plane({ hosts: [`10.0.2.${at}`], onDestroy: "reset", cluster: { minControllers } }),
-            );
-            await Promise.all(
-                [...limits, pool({ hosts: { a: { key: "a", host: hosts[0] } } })].map(({ drift }) =>
-                    resolveOutput(drift),
-                ),
-            );
-            assert.deepEqual(
-                warn.mock.calls.map(({ arguments: [line] }) => String(line).split(" is ignored")[0]).sort(),
-                ["c: `cluster.minControllers`", "c: `cluster.minControllers`", 'w: `hosts["a"].key`'],
-            );
-        } finally {
-            warn.mock.restore();
-        }
-        assert.ok(registered.every(({ inputs }) => objectOrEmpty(inputs["intent"])["minControllers"] === undefined));
+    it("are rejected if a control plane sets them for its nodes", () => {
+        const entry = (inputs: object): object => ({ hosts: { a: { host: hosts[0], ...inputs } } });
+        const useOnDestroy = "onLastController` is not supported here; use onDestroy";
+        rejects(() => plane({ onLastController: "reset" }), useOnDestroy);
+        rejects(() => plane(entry({ onLastController: "reset" })), `\`hosts["a"].${useOnDestroy}`);
+        rejects(() => plane(entry({ cluster })), '`hosts["a"].cluster` is not supported here; use the component');
+    });
+
+    it("may repeat a host's key as its name", async () => {
+        const { nodes } = pool({ hosts: { a: { name: "a", host: "10.0.4.1" } } });
+        assert.equal(await resolveOutput(nodes["a"]?.host ?? assert.fail()), "10.0.4.1");
+    });
+
+    it('are rejected with an invalid minControllers under onDestroy: "reset", also as an Output', async () => {
+        const invalid = "`cluster.minControllers` must be";
+        rejects(() => plane({ onDestroy: "reset", cluster: { minControllers: 0 } }), invalid);
+        const error = await programErrorOf(() =>
+            plane({ hosts: ["10.0.2.1"], onDestroy: "reset", cluster: { minControllers: pulumi.output(0) } }),
+        );
+        assert.ok(error.includes(invalid), error);
     });
 
     it("never show the value of a misplaced secret", () => {

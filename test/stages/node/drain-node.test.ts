@@ -17,7 +17,7 @@ import {
 import { stageOutcome, warningOf } from "../../world/support/stage-outcome";
 import { uncordonNode } from "../../../provider/effects/cordon";
 
-const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
+const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, protection: "strict", concurrency: 1 };
 
 const LEASE: LeaseObject = {
     ...{ namespace: "kube-node-lease", name: "c3", uid: "u", resourceVersion: "1", holder: "c3", durationSeconds: 40 },
@@ -29,6 +29,7 @@ function pod(name: string, change: Partial<PodObject> = {}): PodObject {
     return { namespace: "shop", name, uid: `uid-${name}`, ...plain, ...change };
 }
 
+/** The drain of an update, which fails if it times out. */
 function draining(
     pods: readonly PodObject[],
     drain: Partial<DrainInputs> = {},
@@ -36,6 +37,12 @@ function draining(
 ): OperationFixture {
     const world = buildOperation({ inputs: { drain: { ...DRAIN, ...drain } }, kube });
     world.kube.pods = [...pods];
+    return { ...world, operation: { ...world.operation, requiresCompleteDrain: true } };
+}
+
+function unprotectedRemoval(kube: OperationFixtureOptions["kube"] = {}): OperationFixture {
+    const world = buildOperation({ inputs: { drain: { ...DRAIN, protection: "none" } }, kube });
+    world.kube.pods = [pod("db")];
     return world;
 }
 
@@ -297,12 +304,12 @@ describe("draining a node", () => {
         );
     });
 
-    it("stops when the lock or the turn to drain is lost, whatever drain.onFailure says", async () => {
-        const lost = draining([pod("db")], { onFailure: "continue" });
+    it("stops when the lock or the turn to drain is lost, even without protection", async () => {
+        const lost = unprotectedRemoval();
         lost.loseLock();
         await assert.rejects(drain(lost), LockError);
         assert.deepEqual(evictions(lost), []);
-        const { operation, calls } = draining([pod("db")], { onFailure: "continue" });
+        const { operation, calls } = unprotectedRemoval();
         const error = new LockError({ stage: "holding the lock", what: "lost" });
         const drainSlot = { assertHeld: () => Promise.reject(error) };
         await assert.rejects(drainNode(operation, { drainSlot }), error);
@@ -319,17 +326,17 @@ describe("draining a node", () => {
         await assert.rejects(drain(draining(pods), 0), /7 pods left: shop\/p0, shop\/p1, .*shop\/p4, 2 more/);
     });
 
-    it("stops the removal after an incomplete drain only if the program requires that", async () => {
-        const world = draining([pod("db")], { onFailure: "continue" }, { evict: blocked });
+    it("only warns of an incomplete drain if the removal has no protection", async () => {
+        const world = unprotectedRemoval({ evict: blocked });
         assert.match(
             warningOf(await drain(world, 0)),
-            /^warning: drain incomplete, removing the node anyway \(drain\.onFailure is continue\)\s+.*held by a disruption budget: shop\/db/,
+            /^warning: drain incomplete, removing the node anyway\s+.*held by a disruption budget: shop\/db/,
         );
     });
 
     it("never goes on after any other failure", async () => {
         const forbidden = new ApiError({ stage: "asking", what: "forbidden", code: 403 });
-        const world = draining([pod("db")], { onFailure: "continue" }, { evict: () => Promise.reject(forbidden) });
+        const world = unprotectedRemoval({ evict: () => Promise.reject(forbidden) });
         await assert.rejects(drain(world), forbidden);
     });
 });

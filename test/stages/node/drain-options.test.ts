@@ -15,7 +15,7 @@ import {
 import { checkFailures } from "../../world/support/node-builders";
 import { settleEffects } from "../../../provider/effects";
 
-const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
+const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, protection: "strict", concurrency: 1 };
 const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
 const evictTaint = "example.com/evict=true:NoExecute";
 const BLOCKED: OperationFixtureOptions["kube"] = { evict: async () => ({ blocked: "its budget" }) };
@@ -25,6 +25,7 @@ function pod(name: string, change: Partial<PodObject> = {}): PodObject {
     return { namespace: "shop", name, uid: name, labels: { app: name }, ...plain, ...change };
 }
 
+/** The drain of an update, which fails if it times out. */
 function draining(
     pods: readonly PodObject[],
     settings: Partial<DrainInputs>,
@@ -32,7 +33,7 @@ function draining(
 ): OperationFixture {
     const world = buildOperation({ inputs: { drain: { ...DRAIN, ...settings } }, kube });
     world.kube.pods = [...pods];
-    return world;
+    return { ...world, operation: { ...world.operation, requiresCompleteDrain: true } };
 }
 
 const podsIn = ({ kube }: OperationFixture): string[] => kube.pods.map(({ name }) => name);

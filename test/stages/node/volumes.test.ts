@@ -3,6 +3,7 @@ import { describe, it } from "mocha";
 import type { KubeStorage, VolumeAttachment } from "../../../provider/adapters/kube";
 import { LockError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
+import type { Protection } from "../../../provider/model/inputs";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
@@ -20,7 +21,7 @@ const ATTACHMENT = {
 interface Options {
     readonly attachments?: readonly VolumeAttachment[];
     readonly change?: Partial<NodeObject>;
-    readonly onFailure?: "fail" | "continue";
+    readonly protection?: Protection;
     /** Owner kind of a running pod that uses the volume. */
     readonly usedBy?: string;
 }
@@ -28,11 +29,11 @@ interface Options {
 function withVolume({
     attachments = [ATTACHMENT],
     change,
-    onFailure = "fail",
+    protection = "strict",
     usedBy,
 }: Options = {}): OperationFixture {
     const c3 = node("c3", { volumesAttached: [DISK], ...change });
-    const drain = { ...buildOperation().operation.inputs.drain, onFailure };
+    const drain = { ...buildOperation().operation.inputs.drain, protection };
     const world = buildOperation({
         inputs: { drain },
         cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }),
@@ -54,7 +55,8 @@ function withVolume({
     const running = { phase: "Running", mirror: false, deleting: false, finalizers: [], claims: ["data"] };
     if (usedBy !== undefined)
         world.kube.pods = [{ namespace: "shop", name: "p", uid: "p", ownerKind: usedBy, ...running }];
-    return world;
+    const handover = { kind: "shrink", isServing: true, successors: [], isStillDeclared: false } as const;
+    return { ...world, operation: { ...world.operation, handover } };
 }
 
 const wait = (world: OperationFixture, seconds = 0): Promise<Outcome> =>
@@ -88,8 +90,8 @@ describe("volumes of a node that is removed", () => {
         );
     });
 
-    it("follow drain.onFailure on a timeout, but not on a lost lock", async () => {
-        const world = withVolume({ onFailure: "continue" });
+    it("only warn of a timeout without protection, but still stop for a lost lock", async () => {
+        const world = withVolume({ protection: "none" });
         assert.match(warningOf(await wait(world)), /^warning: drain incomplete.*\s+.*pv-data/);
         world.loseLock();
         await assert.rejects(wait(world), LockError);
