@@ -11,10 +11,29 @@ export function troubledIn({ status }: StateScenario): string[] {
     return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
 }
 
+export const UNLOADED_DRIFT =
+    "not repaired by up: k0s has not loaded spec.workerProfiles[default]; to restart it, change the node's `restartTriggers`";
+
 /** The recorded outputs after a refresh. Releases up to 0.12.0 did not store that starting a stopped k0s disrupts nothing. */
-export function afterRefresh({ stopped }: StateScenario, recorded: RawObject): RawObject {
+export function afterRefresh({ stopped, hasUnloadedSetting }: StateScenario, recorded: RawObject): RawObject {
     const isStopped = stopped.some((machine) => machine === recorded["nodeName"]);
-    return isStopped ? { repairImpact: "none", ...recorded } : recorded;
+    const outs = { ...(isStopped && { repairImpact: "none" }), ...inCurrentSchema(recorded) };
+    // The last controller to restart has loaded the setting.
+    const isUnloaded = hasUnloadedSetting === true && recorded["nodeName"] !== "c3";
+    return isUnloaded ? { ...outs, status: "degraded", state: UNLOADED_DRIFT, drift: [UNLOADED_DRIFT] } : outs;
+}
+
+/** Spells out all that version 2 may change, so that the comparison proves that the rest of a node's state stays. */
+function inCurrentSchema(recorded: RawObject): RawObject {
+    if (recorded["schemaVersion"] !== 1) return recorded;
+    const { defaults: _, workerSettings, ...others } = recorded;
+    const { onFailure: _a, deleteLocalData: _b, recreateClaims: _c, ...drain } = recorded["drain"] as RawObject;
+    return {
+        ...others,
+        drain: drain["protection"] === "standard" ? { ...drain, protection: "strict" } : drain,
+        ...(workerSettings !== undefined && { workerSettings: { any: 0, urgent: 0 } }),
+        schemaVersion: 2,
+    };
 }
 
 export function assertRunning(sim: Simulation, scene: StateScenario): void {

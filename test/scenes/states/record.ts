@@ -43,6 +43,10 @@ async function play(scene: StateScenario, sim: Simulation, engine: Engine): Prom
     if (scene.isBootstrapped !== true) startCluster(sim);
     if (scene.hasManifests === true) writeManifest(sim, "c1", "platform/shop");
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
+    if (scene.hasUnloadedSetting) {
+        const { hasUnloadedSetting: _, ...first } = scene;
+        await engine.up(programOf(first, sim.connectionArgs("c1")));
+    }
     if (scene.components === "plugin") await installPlugin(engine);
     if (pendingDeletesOf(scene).length > 0) {
         const first = scene.droppedWorker === undefined ? scene : { ...scene, workers: [scene.droppedWorker] };
@@ -94,7 +98,9 @@ async function main(): Promise<void> {
     const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
     const release = process.argv[2] ?? version;
     for (const name of Object.keys(SCENES) as SceneName[]) {
-        if (!isRecorded(release, name)) process.stdout.write(`${await record(pulumi, release, name)}\n`);
+        const { lastRelease = release }: StateScenario = SCENES[name];
+        if (lastRelease === release && !isRecorded(release, name))
+            process.stdout.write(`${await record(pulumi, release, name)}\n`);
     }
     compactRecordings();
     storeKeys(allRecorded().map((recorded) => readRecording(recorded.release, recorded.name).state));

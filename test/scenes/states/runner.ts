@@ -5,7 +5,14 @@ import type { Simulation } from "../../world/sim";
 import { serveCases } from "../../world/engine/forked-cases";
 import { register } from "../../world/engine/sdk-program";
 import { type Outcome, Stack } from "../../world/engine/stack";
-import { afterRefresh, assertErased, assertManifestsDropped, assertRunning, troubledIn } from "./checks";
+import {
+    afterRefresh,
+    assertErased,
+    assertManifestsDropped,
+    assertRunning,
+    troubledIn,
+    UNLOADED_DRIFT,
+} from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
@@ -70,6 +77,15 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
         const updates = scene.controllers.map((machine) => `update ${resourceOf(scene, machine)}`);
         assert.deepEqual(await up({ ...scene, hasManifests: false }), updates);
         assertManifestsDropped(sim, scene);
+    }
+
+    if (scene.hasUnloadedSetting) {
+        const driftOfWorker = () => stack.state.get("worker-w1")?.outs["drift"];
+        assert.deepEqual(errorsOf(await stack.refresh()), []);
+        assert.deepEqual([await up(), driftOfWorker()], [[], [UNLOADED_DRIFT]], "`up` leaves that drift alone");
+        assert.deepEqual(await up({ ...scene, restartTriggers: ["1"] }), ["update worker-w1"]);
+        assert.deepEqual(errorsOf(await stack.refresh()), []);
+        assert.deepEqual(driftOfWorker(), [], "the advice ends it");
     }
 
     const errors = errorsOf(await stack.up(new Map()));

@@ -46,7 +46,7 @@ export interface StateScenario {
     readonly droppedWorker?: Machine;
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
-    /** The control plane sets `defaults: "v1"`, which the pool inherits. */
+    /** The control plane sets `defaults: "v1"`. */
     readonly defaults?: "v1";
     /** The control plane component creates the cluster on blank machines. */
     readonly isBootstrapped?: true;
@@ -66,7 +66,17 @@ export interface StateScenario {
     readonly drain?: DrainArgs;
     /** A Deployment with two replicas on the old worker. Its image is missing on w1 until the state is recorded. */
     readonly application?: string;
+    /** The pool's limit, in place of 25 %. */
+    readonly maxUnavailable?: number;
+    /** A second run has given the control plane `WORKER_SETTING`, and has restarted no kubelet for it. */
+    readonly hasUnloadedSetting?: true;
+    /** The pool's `restartTriggers`. No recorded program has any. */
+    readonly restartTriggers?: readonly string[];
+    /** The last release that could leave this state. */
+    readonly lastRelease?: string;
 }
+
+export const WORKER_SETTING = { spec: { workerProfiles: [{ name: "default", values: { maxPods: 200 } }] } };
 
 export const CUSTOM = {
     files: { "/etc/example/agent.conf": { content: "level = 1\n" } },
@@ -116,6 +126,15 @@ export const SCENES = {
     "component-lists": { ...JOINED, components: "lists" },
     "component-records": { ...JOINED, components: "records" },
     "defaults-v1": { ...JOINED, components: "records", defaults: "v1" },
+    // The recorded pool also had `drain: { protection: "standard", deleteLocalData: "recreate" }`, which its user has to delete.
+    "retired-inputs": {
+        ...JOINED,
+        components: "records",
+        maxUnavailable: 2,
+        drain: { onFailure: "fail" },
+        lastRelease: "0.15.0",
+    },
+    "unloaded-setting": { ...JOINED, components: "records", hasUnloadedSetting: true, lastRelease: "0.15.0" },
     "join-token": {
         ...JOINED,
         components: "records",
@@ -292,13 +311,15 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
         ...common(controllers),
         ...(scene.defaults && { defaults: scene.defaults }),
         ...(scene.hasManifests === true && { files: MANIFEST_FILES }),
+        ...(scene.hasUnloadedSetting && { k0sConfig: WORKER_SETTING }),
         ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
         ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
     });
     const pool = new MkeWorkerPool("worker", {
         ...common(workers),
         cluster,
-        ...(isRecords && { maxUnavailable: "25%" }),
+        ...(isRecords && { maxUnavailable: scene.maxUnavailable ?? "25%" }),
+        ...(scene.restartTriggers && { restartTriggers: scene.restartTriggers }),
         ...(scene.drain && { drain: scene.drain }),
         ...(scene.maintenance && { maintenance: scene.maintenance }),
     });

@@ -42,6 +42,8 @@ describe("a recorded state has no changes for the nodes that are ready", () => {
             const state = decrypted(readRecording(release, name).state);
             const updates = troubledIn(scene).map((machine) => `update ${resourceOf(scene, machine)}`);
             for (const form of formsOf(scene)) assert.deepEqual(await preview(state, scene, form), updates, form);
+            const { defaults, ...withoutDefaults } = scene;
+            if (defaults !== undefined) assert.deepEqual(await preview(state, withoutDefaults, "recorded"), updates);
         });
     }
 });
@@ -123,8 +125,10 @@ async function check(engine: Engine, sim: Simulation, scene: StateScenario): Pro
 
     for (const form of formsOf(scene))
         assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), previewed, form);
-    assert.deepEqual(await engine.refresh(), { ...changes, same: changes.same + pendingDeletesOf(scene).length });
     const expected = recorded.map((outs) => afterRefresh(scene, outs));
+    const drifted = expected.filter(({ status }) => status !== "ready").length;
+    const same = others + machines.length - drifted + pendingDeletesOf(scene).length;
+    assert.deepEqual(await engine.refresh(), { same, ...(drifted > 0 && { update: drifted }) });
     assert.deepEqual(await outputs(), expected);
 
     if (scene.components === "lists") {
