@@ -47,7 +47,8 @@ describe("removing a worker", () => {
     const indexOfWrite = (pattern: RegExp): number => writes().findIndex((write) => pattern.test(write));
 
     it("names the blocking pods and uncordons the Node, and the next run completes the removal", async () => {
-        await addWorkers({ timeout: 20 }, ["w1"]);
+        // Without w2, this would be a teardown of all workers, which only a loss of data stops.
+        await addWorkers({ timeout: 20 }, ["w1", "w2"]);
         sim.addPod("w1", { name: "db", namespace: "shop", blocked: true });
         sim.addPod("w1", { name: "hooked", namespace: "shop", failingWebhook: "guard.example.com" });
         sim.addPod("w1", {
@@ -81,7 +82,7 @@ describe("removing a worker", () => {
     });
 
     it('with the protection "none" completes although the drain times out', async () => {
-        await addWorkers({ protection: "none", timeout: 1 }, ["w1"]);
+        await addWorkers({ protection: "none", timeout: 1 }, ["w1", "w2"]);
         sim.addPod("w1", { name: "db", blocked: true });
         await remove("w1");
         assert.equal(node("w1"), undefined);
