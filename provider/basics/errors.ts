@@ -72,6 +72,8 @@ export interface ErrorDetails {
     readonly isHardened?: true;
     /** The SSH server has rejected every credential. */
     readonly isLoginRejected?: true;
+    /** Neither the connection settings nor the environment have an SSH credential. */
+    readonly lacksCredentials?: true;
     /** The controllers that a search has tried, if none of them has responded to SSH. */
     readonly hostsOutOfReach?: readonly string[];
     /** The operation only stopped because another one failed. It reports that in one line, so that the failure stands out. */

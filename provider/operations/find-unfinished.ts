@@ -8,6 +8,7 @@ import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { MkeError, reasonOf } from "../basics/errors";
+import { silentLog } from "../basics/log";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/repair/refuse-repair";
@@ -136,10 +137,15 @@ async function refreshNode(
     if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
     const inputs = run.storedInputs(olds);
     if (verdict === "ask-host") {
-        // `readTraces` has just waited for this host, and has warned.
-        if (traces === undefined && isPreview(run, olds) && run.unresponsiveHosts.has(olds.host)) return undefined;
+        // One warning from `readTraces` is enough for a preview, which need not wait for the same host twice either.
+        const hasWarned = traces === undefined && isPreview(run, olds);
+        if (hasWarned && run.unresponsiveHosts.has(olds.host)) return undefined;
         const probe = probeBriefly(openTarget({ inputs, state: olds }), inputs, PROBE_SECONDS);
-        const host = await checkOrWarn(logOf(inputs), "its host for an interrupted operation", probe);
+        const host = await checkOrWarn(
+            hasWarned ? silentLog : logOf(inputs),
+            "its host for an interrupted operation",
+            probe,
+        );
         if (host === undefined || !confirmsInterruption(host, olds, traces)) return undefined;
     }
     const effects = traces ? listEffectsOn(olds, traces) : [];

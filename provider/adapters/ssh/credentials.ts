@@ -68,6 +68,7 @@ export function resolveCredentials(
                 "no SSH credentials: connection has no privateKey or password, and no SSH agent was found",
                 ...skipped,
             ].join("; "),
+            lacksCredentials: true,
             advice: `Set connection.privateKey, connection.password or connection.agentSocketPath, or SSH_AUTH_SOCK or ${KEY_VARIABLE} in the environment.`,
         });
     }

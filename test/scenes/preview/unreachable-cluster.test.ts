@@ -28,10 +28,8 @@ async function assertPassesWithOneWarning(scene: Scene, edit: Partial<SceneProgr
     assert.match(scene.warnings, /cannot be reached by SSH/);
 }
 
-describeScenes(
-    "a preview that cannot reach the cluster",
-    __filename,
-    Object.entries(OUTAGES).map(([outage, cutOff]): SceneCase => ({
+describeScenes("a preview that cannot reach the cluster", __filename, [
+    ...Object.entries(OUTAGES).map(([outage, cutOff]): SceneCase => ({
         title: `passes with one warning if every host ${outage}, also with an added, a dropped or a replaced node`,
         start: START,
         async play(scene) {
@@ -44,4 +42,19 @@ describeScenes(
             }
         },
     })),
-);
+    {
+        title: "passes with one warning on a runner that lacks the program's key",
+        start: START,
+        async play(scene) {
+            const { privateKey = "", ...connection } = scene.sim.connectionArgs("c1");
+            const all = { connection };
+            await scene.up({ all }, { env: { PULUMI_MKE_PRIVATE_KEY: privateKey } });
+            for (const [edit, plan] of [[{}, /^/] as const, ...EDITS]) {
+                assert.equal(await scene.preview({ ...edit, all }), "");
+                assert.equal(scene.warnings.match(/warning:/g)?.length, 1, scene.warnings);
+                assert.match(scene.warnings, /no SSH credentials|none of the controllers can be used/);
+                assert.match(scene.log.join("\n"), plan);
+            }
+        },
+    },
+]);
