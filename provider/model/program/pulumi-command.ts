@@ -3,8 +3,6 @@
 export interface PulumiCommand {
     /** Undefined if the arguments are unknown. The other fields then hold only what the variables set. */
     readonly name: "up" | "preview" | "destroy" | "refresh" | "import" | "watch" | undefined;
-    /** The command changes nothing. False in the preview that `up` shows first, which has the same arguments. */
-    readonly isPreview: boolean;
     /** URNs, which may have the wildcards `*` and `**`. */
     readonly targets: readonly string[];
     readonly includesDependents: boolean;
@@ -33,7 +31,6 @@ const COMMANDS_BY_FLAG = {
     "exclude-dependents": ["up", "preview", "refresh"],
     "exclude-protected": ["destroy"],
     "ignore-protect": ["up", "preview", "destroy"],
-    "preview-only": ["destroy", "refresh", "import"],
 } satisfies Record<string, Name[]>;
 
 type Flag = keyof typeof COMMANDS_BY_FLAG;
@@ -75,7 +72,6 @@ export function parsePulumiCommand(
     };
     return {
         name,
-        isPreview: name === "preview" || (name !== undefined && isSet("preview-only")),
         targets: [...listOf("target"), ...listOf("target-replace")],
         includesDependents: isSet("target-dependents"),
         excludes: listOf("exclude"),

@@ -4,7 +4,6 @@ import { isTargeted, parsePulumiCommand, type PulumiCommand } from "../../../pro
 
 const DESTROY: PulumiCommand = {
     name: "destroy",
-    isPreview: false,
     targets: [],
     includesDependents: false,
     excludes: [],
@@ -27,10 +26,10 @@ const CASES: [string, Partial<PulumiCommand>, Record<string, string>?][] = [
     ["dn --exclude-protected=T", { excludesProtected: true }],
     ["destroy --exclude-protected --exclude-protected=0", {}],
     ["destroy --ignore-protect --target-dependents=True", { ignoresProtect: true, includesDependents: true }],
-    ["destroy --preview-only", { isPreview: true }],
+    ["destroy --preview-only", {}],
     ["-C up --color never destroy", {}],
     ["update -s destroy --target-replace a --replace b", { name: "up", targets: ["a"] }],
-    ["pre -m down", { name: "preview", isPreview: true }],
+    ["pre -m down", { name: "preview" }],
     ["stack export", { name: undefined }],
     ["destroy -t c", { targets: ["a", "b", "c"] }, { TARGET: "a,b" }],
     ["destroy", { excludes: ["a,b", 'c"d'] }, { EXCLUDE: '"a,b","c""d"\ne' }],
