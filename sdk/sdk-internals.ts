@@ -13,7 +13,6 @@ import { sdk, loadSdkModule } from "./program-sdk";
 interface OutputInternals<T> {
     readonly isKnown: Promise<boolean>;
     promise(): Promise<T | undefined>;
-    resources(): ReadonlySet<pulumi.Resource>;
     allResources(): Promise<ReadonlySet<pulumi.Resource>>;
 }
 
@@ -40,7 +39,7 @@ function requireMembers<T>(object: object, names: readonly (keyof T & string)[])
 }
 
 export function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
-    return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "resources", "allResources"]);
+    return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "allResources"]);
 }
 
 /** Returns the SDK's `rpcKeepAlive`. Calling it keeps the program running until the callback it returns is called. */
