@@ -10,21 +10,17 @@ import { parsePropertyPath } from "./validate";
 
 /** Reads a hosts file in pulumi-mke's own format: shared settings, then each host with its own inputs. */
 export function readNativeFormat(document: YamlDocument, report: Reporter): HostList {
-    const hostList = readNativeEntries(objectOrEmpty(document.value), report);
-    for (const path of [["connection"], ["cluster", "connection"]]) checkKeyPath(document, path, report);
-    return { ...hostList, hosts: hostList.hosts.map((host) => validateHostEntry(host, document, report)) };
-}
-
-/** Merges each host entry with the shared connection. */
-function readNativeEntries(file: RawObject, report: Reporter): HostList {
+    const file = objectOrEmpty(document.value);
     // The empty callback skips the checks that involve several fields.
     for (const { property, reason } of checkAgainstShape(HOSTS_FILE_SHAPE, file, () => undefined).failures) {
         report.error(parsePropertyPath(property), `${property} ${reason}`);
     }
+    for (const path of [["connection"], ["cluster", "connection"]]) checkKeyPath(document, path, report);
     const { connection, cluster } = file;
+    const hosts = [...readHostSection("controller", file), ...readHostSection("worker", file)];
     return {
         cluster: { ...(isObject(connection) && { connection: withoutHostKey(connection) }), ...objectOrEmpty(cluster) },
-        hosts: [...readHostSection("controller", file), ...readHostSection("worker", file)],
+        hosts: hosts.map((host) => validateHostEntry(host, document, report)),
         // An input comes from the host's own entry, or else from the top level of the file.
         findSourcePaths: (host, input) => [[...host, ...input], input],
         // In this format, `k0s.localPath` is relative to the Pulumi project, not to the hosts file.
@@ -32,19 +28,15 @@ function readNativeEntries(file: RawObject, report: Reporter): HostList {
     };
 }
 
-function readHostSection(kind: NodeKind, file: RawObject): HostEntry[] {
+/** Merges each host entry with the shared connection. */
+function readHostSection(kind: NodeKind, file: RawObject): Omit<HostEntry, "name">[] {
     const section = `${kind}s`;
     const entries: unknown = file[section];
     if (!Array.isArray(entries)) return [];
     return entries.map((entry: unknown, i) => {
-        const { name, ...hostInputs } = isObject(entry) ? entry : { host: entry };
+        const { name: _, ...hostInputs } = isObject(entry) ? entry : { host: entry };
         const connection = { ...objectOrEmpty(file["connection"]), ...objectOrEmpty(hostInputs["connection"]) };
-        return {
-            yamlPath: [section, i],
-            kind,
-            name: typeof name === "string" ? name : undefined,
-            inputs: { ...hostInputs, connection },
-        };
+        return { yamlPath: [section, i], kind, inputs: { ...hostInputs, connection } };
     });
 }
 
@@ -52,7 +44,7 @@ function readHostSection(kind: NodeKind, file: RawObject): HostEntry[] {
  * Handles fields that would otherwise be dropped silently. For example, it rejects `cluster` on a host, and keeps a
  * label without a value as "".
  */
-function validateHostEntry(host: HostEntry, document: YamlDocument, report: Reporter): HostEntry {
+function validateHostEntry(host: Omit<HostEntry, "name">, document: YamlDocument, report: Reporter): HostEntry {
     // `verbatim` holds scalars as their source text, so `name: 01` is the string "01".
     const entry = objectOrEmpty(valueAt(document.verbatim, host.yamlPath));
     const { name, connection } = entry;
