@@ -2,32 +2,23 @@ import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi-mke";
-import { parse } from "yaml";
 import { addDatabase, writesSince } from "../../preview/live-scene";
 import { K0S_VERSION } from "../../world/sim";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
-import { textOf } from "../examples/example";
 import { describeEngine, type EndToEndScene } from "../e2e/scene";
 
-const LIVE = { PULUMI_MKE_PREVIEW: "live" };
+const OFFLINE = { PULUMI_MKE_PREVIEW: "offline" };
 /** These clusters have no load balancer, which each new controller warns of. */
 const UNEXPECTED_WARNING = /warning: (?!.*(ERASED|this cluster will have several controllers, konnectivity))/;
 
-type Settings = Pick<
-    MkeControlPlaneArgs,
-    "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir" | "drain" | "preview"
->;
-
-interface Workflow {
-    readonly jobs: { readonly preview: { readonly steps: readonly { readonly env?: Record<string, string> }[] } };
-}
+type Settings = Pick<MkeControlPlaneArgs, "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir">;
 
 /** What a live preview prints. Whether it succeeds or fails, it must write nothing. */
 async function previewLive({ sim, engine }: EndToEndScene, program: PulumiFn): Promise<string> {
     const [events, lines] = [sim.events.length, engine.output.length];
     try {
-        await withEnvironment(LIVE, () => engine.preview(program));
+        await engine.preview(program);
         return engine.output.slice(lines).join("");
     } finally {
         assert.deepEqual(writesSince(sim, events), []);
@@ -58,13 +49,11 @@ function components(
 }
 
 describeEngine("a live preview through the engine", (start) => {
-    it("contacts hosts only with the variable of the pull-request example, and fails for an unfit host", async () => {
-        const { steps } = (parse(textOf("pull-request", ".github/workflows/preview.yml")) as Workflow).jobs.preview;
-        assert.equal(steps.at(-1)?.env?.["PULUMI_MKE_PREVIEW"], LIVE.PULUMI_MKE_PREVIEW);
+    it("fails for an unfit host, which an offline preview does not contact", async () => {
         const scene = await start(["w1"]);
         const { sim, engine, program } = scene;
         const unfit = program([], ["w1"], { preflight: { minCpus: 64 } });
-        await engine.preview(unfit);
+        await withEnvironment(OFFLINE, () => engine.preview(unfit));
         assert.deepEqual(
             sim.events.filter(({ kind }) => kind === "program"),
             [],
@@ -73,14 +62,13 @@ describeEngine("a live preview through the engine", (start) => {
         assert.match(await previewLive(scene, program(["c1"], ["w1"])), /c1: live: adopts the running node c1/);
     });
 
-    it("fails through the input for a strict shrink that would lose a volume, unless the variable turns it off", async () => {
+    it("fails for a shrink that would lose a volume, unless the variable turns it off", async () => {
         const scene = await start(["w1", "w2"], { flapNewNodes: false });
-        const withWorkers = (...workers: string[]): PulumiFn =>
-            components(scene, { a: "c1" }, workers, { preview: "live", drain: { protection: "strict" } });
+        const withWorkers = (...workers: string[]): PulumiFn => components(scene, { a: "c1" }, workers);
         await scene.engine.up(withWorkers("w1", "w2"));
         addDatabase(scene.sim, "w2", 0);
         await assert.rejects(scene.engine.preview(withWorkers("w1")), /would be refused: [^]*exists only on Node w2/);
-        await withEnvironment({ PULUMI_MKE_PREVIEW: "offline" }, () => scene.engine.preview(withWorkers("w1")));
+        await withEnvironment(OFFLINE, () => scene.engine.preview(withWorkers("w1")));
     });
 
     it("predicts a bootstrap, a full replacement and a shrinking pool without a false warning @long", async () => {

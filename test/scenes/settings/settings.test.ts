@@ -35,6 +35,7 @@ const MOVE = withSpec({ api: { externalAddress: SECOND_BALANCER } });
 const LOCAL_BALANCING = withSpec({ network: { nodeLocalLoadBalancing: { enabled: true } } });
 const PROFILE = { workerProfiles: [{ name: "default", values: { maxPods: 200 } }] };
 const LOCK_EXPIRY = 960;
+const OFFLINE = { env: { PULUMI_MKE_PREVIEW: "offline" } };
 
 const isStart = (event: SimEvent) => /^(re)?start$/.test(serviceActionOf(event));
 const isStartOf = (name: string) => (event: SimEvent) => isStart(event) && event.host === name;
@@ -195,18 +196,19 @@ describeScenes("changed k0s settings", __filename, [
                 /does not resolve[^]*restored on c3, c1, c2, and the cluster works again/,
             );
             assert.deepEqual([manifests.isDnsWorking, configsOf(scene)], [true, before]);
+            // Without a live preview, the retry skips c1 and c2, whose stored inputs have the setting.
             assert.equal(
                 await restartsDuring(scene, async () =>
-                    assert.match(await scene.tryUp(BAD_DNS), /were rolled back on c1/),
+                    assert.match(await scene.tryUp(BAD_DNS, OFFLINE), /were rolled back on c1/),
                 ),
                 "",
             );
+            assert.match(await scene.tryUp(BAD_DNS), /the cluster works again/);
             await scene.refresh();
             assert.equal(
                 storedDrift(scene).filter((drift) => drift.includes("k0s settings was rolled back")).length,
                 3,
             );
-            assert.match(await scene.tryUp(BAD_DNS), /the cluster works again/);
             assert.equal(await restartsDuring(scene, () => scene.up()), "");
             assert.deepEqual([configsOf(scene), storedDrift(scene)], [before, []]);
         },
@@ -247,17 +249,30 @@ describeScenes("changed k0s settings", __filename, [
         },
     },
     {
-        title: "repeating a revert repairs the DNS that a killed run has broken",
+        title: "a revert repairs the DNS that a killed run has broken",
         start: THREE,
         async play(scene) {
             const manifests = deployUnderC3(scene);
             scene.once(isStartOf("c3"), scene.kill);
             await scene.tryUp(BAD_DNS);
             await scene.wait(LOCK_EXPIRY);
-            await scene.refresh();
-            assert.match(await scene.tryUp(withSpec({})), /Another controller may still have that change/);
             await scene.up(withSpec({}));
             assert.deepEqual([manifests.isDnsWorking, holdersOf(scene, "broken")], [true, []]);
+        },
+    },
+    {
+        title: "the revert of a killed run is not rolled back if DNS stays broken, and passes once DNS works",
+        start: ONE,
+        async play(scene) {
+            const manifests = deployUnderC3(scene);
+            scene.once(isStart, scene.kill);
+            await scene.tryUp(withApiArgs({ v: "edited" }));
+            await scene.wait(LOCK_EXPIRY);
+            manifests.isDnsWorking = false;
+            assert.match(await scene.tryUp(), /nothing was rolled back.\nAnother controller may .*: run `pulumi up`/);
+            manifests.isDnsWorking = true;
+            await scene.up();
+            assert.deepEqual(holdersOf(scene, "edited"), []);
         },
     },
     {
