@@ -22,6 +22,6 @@ export function readK0sStatus(
     return host.target.k0sStatus(pathsOf(host), deadline);
 }
 
-function pathsOf({ inputs }: Host): ProbePaths {
+export function pathsOf({ inputs }: Host): ProbePaths {
     return { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
 }

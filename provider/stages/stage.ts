@@ -81,6 +81,10 @@ export interface OutcomeWithLogLevel {
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most stages have nothing to add
 export type Outcome = string | OutcomeWithLogLevel | void;
 
+export function warnIfDefined({ log }: Pick<StageContext, "log">, text: string | undefined): void {
+    if (text !== undefined) log.warn(text);
+}
+
 /** The stage had nothing to do. Only the debug log shows the reason. */
 export function nothingToDo(reason: string): OutcomeWithLogLevel {
     return { text: `skipped: ${reason}`, logLevel: "debug" };

@@ -14,6 +14,7 @@ import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/api-access/load-balancing";
 import type { ControlPlaneAccess } from "../../model/checks/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
+import { warnIfDefined } from "../stage";
 import { PROBE_TIMEOUT, describeClosedPaths } from "./check-reachability";
 import { isNodeOnHost } from "../../model/membership/machine-id";
 
@@ -76,8 +77,4 @@ function resolveControlPlaneAccess(
 ): ControlPlaneAccess {
     const { args = [], address } = helperControllerFacts;
     return controlPlaneAccessOf({ node: config, clusterWide, args }, address);
-}
-
-function warnIfDefined({ log }: Operation, text: string | undefined): void {
-    if (text !== undefined) log.warn(text);
 }

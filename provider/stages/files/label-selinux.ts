@@ -7,6 +7,7 @@ import { hasHook } from "../hooks";
 import { hostRefusal } from "../refusal";
 import type { InstallContext, HostContext } from "../operation";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
+import { pathsOf } from "../reprobe";
 import { type Action, nothingToDo, onlyIf, stage, type TimeLimit, withWarning } from "../stage";
 
 const STAGE = "labelling for SELinux";
@@ -80,10 +81,6 @@ export async function unlabelSelinux(context: HostContext, deadline: Deadline): 
 
 function canLabel({ hostFacts }: HostContext): boolean {
     return hostFacts.selinux !== "disabled" && hostFacts.missingSelinuxTools === undefined;
-}
-
-function pathsOf({ inputs }: HostContext): NodePaths {
-    return { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
 }
 
 function conflictingRulesError(

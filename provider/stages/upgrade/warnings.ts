@@ -13,6 +13,7 @@ import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import type { ImageSettings } from "../../model/settings/images";
 import { crossesMinor, isOlder, minorsBehind } from "../../model/versions/k0s-version";
 import type { HostOperation, HostContext } from "../operation";
+import { warnIfDefined } from "../stage";
 import { commandDeadline } from "../timing";
 import { k0sPathIfContainerdRuns } from "./image-bundles";
 import { nodesThatCount } from "../../decide/health/other-nodes";
@@ -96,8 +97,4 @@ export async function warnOfCustomContainerdConfig(machine: HostContext, { from,
 
 export async function readImageSettings(cluster: ClusterConnection): Promise<ImageSettings> {
     return imageSettingsOf(await readClusterWideConfig(cluster), cluster.helperControllerFacts.args ?? []);
-}
-
-function warnIfDefined({ log }: HostContext, text: string | undefined): void {
-    if (text !== undefined) log.warn(text);
 }
