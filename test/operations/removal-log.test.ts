@@ -1,12 +1,19 @@
 import assert from "node:assert/strict";
-import { afterEach, describe, it } from "mocha";
+import { mock } from "node:test";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import * as engineArguments from "../../provider/adapters/local/engine-arguments";
 import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { setLogLevel } from "../world/support/environment";
 
 describe("the log of a removal at the normal level", function () {
     this.timeout("2m");
     let world: TestCluster;
-    afterEach(() => world.close());
+    // Without the CLI's command line, a removal would warn that it cannot read `--target`.
+    beforeEach(() => void mock.method(engineArguments, "readEngineArguments", () => ["up"]));
+    afterEach(() => {
+        mock.restoreAll();
+        return world.close();
+    });
 
     const teardown = ["stopping k0s", "deleting the Node", "k0s recommends rebooting", "resetting"];
     for (const [name, milestones] of [

@@ -5,7 +5,7 @@ import { driftOf } from "../../provider/model/drift";
 import { describeDrift } from "../../provider/model/drift-sentences";
 import { SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { TestCluster } from "../world/support/test-cluster";
+import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { outputsAfterFailure } from "../world/support/stored-failure";
 import {
@@ -123,12 +123,18 @@ describe("reverting a failed update", function () {
             await upgradeController(to);
             const failed = await failUpgrade("w1", to, () => void (w1.hostName = "other"));
             w1.hostName = "w1";
+            // Without a rollback, nothing restarts the kubelet under its restored name.
+            if (!isPatch) {
+                w1.stopService();
+                w1.startService();
+            }
             const outs = { ...failed.outs, k0sVersion: to };
             const inputs = upgradeTo(world.sim, from);
             await TestCluster.providerFor("w1").diff(failed.id, outs, await world.checkedInputs("w1", inputs));
-            const update = world.update("w1", failed.id, outs, inputs);
-            if (isPatch) assert.deepEqual((await update)["drift"], []);
-            else await assert.rejects(update, /has already started/);
+            const log = await captureLog(async () => {
+                assert.deepEqual((await world.update("w1", failed.id, outs, inputs))["drift"], []);
+            });
+            assert.equal(/no rollback: .* has already started/.test(log.join("\n")), !isPatch);
             assert.equal(runningVersion(w1), isPatch ? from : to);
         });
     }
