@@ -69,7 +69,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
                         deadline: Deadline.afterSeconds(Math.min(inputs.timeouts.api, limit)),
                         poll: async () => ({ done: await action(kube) }),
                     }),
-                { candidates },
+                { candidates, unresponsiveHosts: run.unresponsiveHosts },
             );
         const { traces, recentLocks } = await readPatiently((kube) => listTraces(kube, olds.owner));
         const mayBeBusy = recentLocks.length > 0 && isPreview(run, olds);
