@@ -54,7 +54,11 @@ describe("upgrading a node", function () {
         assert.deepEqual(outs["drift"], PENDING);
         const inputs = inputsFromOutputs(outs);
         const { update } = buildHostReport({ ...inputs, name: "c1" }, await dryRun(new Run(), inputs, outs));
-        const steps = await captureStages(() => world.update("c1", id, outs, target));
+        const ran = await captureStages(() => world.update("c1", id, outs, target));
+        // A dry run lists neither the drain slot's own read of the workloads, nor what depends on the run's other nodes.
+        const steps = ran
+            .toSpliced(ran.indexOf("noting the workloads"), 1)
+            .filter((stage) => stage !== "tainting the other departing Nodes");
         assert.deepEqual(update, { does: "upgrade", steps, notes: [`k0s ${K0S_VERSION} to ${NEXT_PATCH}`] });
 
         assert.deepEqual((await world.create("w1", target)).outs["drift"], []);
