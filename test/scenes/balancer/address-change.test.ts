@@ -98,11 +98,10 @@ describeScenes("a new external address with unmanaged workers", __filename, [
         },
     },
     {
-        title: "does not reach the join token in the revert of a killed run",
+        title: "does not reach the join token while the update of a controller is deferred",
         start: {
             ...start,
             cp: "c1 c2 c3",
-            // With "v1", c1 would not be deferred.
             ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }),
         },
         async play(scene) {
@@ -112,16 +111,14 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             launchUnmanaged(scene.sim, "i1", 1);
             await scene.wait(30);
             addSecondBalancer(scene);
-            scene.once((event) => isScript("service")(event) && event.host === "c2", scene.kill);
-            await scene.tryUp(NEW_BALANCER, { env });
+            scene.sim.getHost("c3").powerOff();
             await scene.wait(200);
-            assert.match(await scene.tryUp({}), /the update of c1 was deferred/);
-            await scene.refresh();
-            assert.match(await scene.tryUp({}, { env }), /the update of c1 was deferred/);
+            // c1 cannot restart before c4 has joined, which Pulumi starts after it.
+            const edit = { ...NEW_BALANCER, cp: "c1 c2 c4", all: { onUnreachable: "remove-from-cluster" } } as const;
+            assert.match(await scene.tryUp(edit, { env }), /^token: .*the update of c1 was deferred/);
             assert.equal(joinAddress(), before);
-            await scene.refresh();
-            await scene.up({}, { env });
-            assert.equal(joinAddress(), before);
+            await scene.up(edit, { env });
+            assert.equal(joinAddress(), `https://${SECOND_BALANCER}:6443`);
         },
     },
 ]);

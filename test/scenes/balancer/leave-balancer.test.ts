@@ -19,6 +19,14 @@ const start = {
 } as const;
 /** Pulumi deletes c2 first, and shows c1 only afterwards. */
 const ONLY_C3 = { cp: "- - c3" };
+/** Its pod could run on another controller, so only its budget holds the drain. */
+const HELD = {
+    name: "held",
+    replicas: 1,
+    on: ["c2"],
+    tolerates: ["node-role.kubernetes.io/control-plane"],
+    budget: { minAvailable: 1 },
+};
 
 /** Returns a function that lists the hosts which have begun the command since, grouped by the minute that they share. */
 function watchWaves(scene: Scene, command = DELAY): () => string[] {
@@ -74,7 +82,7 @@ describeScenes("hooks.leaveBalancer", __filename, [
         start: { ...start, role: "controller+worker", all: { drain: { timeout: 10 } } },
         async play(scene) {
             const waves = watchWaves(scene);
-            scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
+            scene.apps.add(HELD);
             const usableDuringDelay = new Promise((resolve) => scene.once(ran(DELAY), resolve))
                 .then(() => scene.wait(100))
                 .then(() => scene.usable);
@@ -96,7 +104,7 @@ describeScenes("hooks.leaveBalancer", __filename, [
                     ({ spec = {} }) => (spec["holderIdentity"] = ""),
                     "kube-system",
                 );
-            scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
+            scene.apps.add(HELD);
             scene.once(ran(DELAY), () => void scene.wait(100).then(() => world.runAtomically(breakLock)));
             await scene.tryUp(ONLY_C3);
             assert.match(
