@@ -202,7 +202,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "no operation is recorded",
-        seed: 33,
+        seed: 38,
         patches: [stub("stages/record-operation", "writeOperationRecord", "return;")],
         focus: { ...NO_WORKERS, change: "add", triggers: /installed|stopped|removed from etcd/, interrupts: true },
     },
@@ -233,7 +233,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a rollback removes an administrator's cordon",
-        seed: 17,
+        seed: 38,
         patches: [replace("stages/node/drain-node", "const hasOtherCordon =", "$& false &&")],
         focus: { ...WITH_WORKERS, change: "remove", faults: /cordoned|budget/ },
     },
@@ -373,7 +373,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "an erasure overlooks a DaemonSet that fails on the remaining nodes",
         patches: [stub("decide/workloads/losses", "daemonSetLosses", "return [];")],
         focus: { mode: "operator" },
-        seed: 830,
+        seed: 841,
     },
     {
         title: "a drain evicts the next pod of a stuck operator",
