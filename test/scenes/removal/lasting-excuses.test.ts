@@ -8,7 +8,7 @@ import type { Scene } from "../../world/engine/scene";
 import { type App, RESOURCES } from "../../world/sim";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1" }, all: { timeouts: { ready: 180 } } } as const;
-const THROUGH_C2 = { cluster: { controllers: ["10.93.0.12"] } } as const;
+const THROUGH_C2: object = { cluster: { controllers: ["10.93.0.12"] } };
 const REPLACED = { pools: { pool: "w2" } };
 
 /** Adds a DaemonSet that works on w1, and cannot start on w2. */

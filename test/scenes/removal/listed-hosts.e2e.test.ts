@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { RESOURCES } from "../../world/sim";
+import { withEnvironment } from "../../world/support/ssh-agent";
 import { adopt, BALANCED, installed, nodeNames, outputOf, programOf, refusalOf } from "../e2e/edits";
 import { describeEngine, writesIn } from "../e2e/scene";
 
@@ -122,14 +123,16 @@ describeEngine("a slip in a worker pool", (start) => {
 });
 
 describeEngine("a preview", (start) => {
-    it("names departing hosts and the change in voters without connecting, and refuses a new role for all controllers", async () => {
+    it("names departing hosts and the change in voters offline, without connecting, and refuses a new role for all controllers", async () => {
         const scene = await start(["c2", "c3", "w1", "w2"], BALANCED);
         const { sim, engine } = scene;
         const edit = { controllers: ["c1", "c2", "c3"], workers: ["w1", "w2"] };
         await adopt(scene, edit);
         const since = sim.events.length;
+        const preview = (program: ReturnType<typeof programOf>) =>
+            withEnvironment({ PULUMI_MKE_PREVIEW: "offline" }, () => engine.preview(program));
 
-        const said = await outputOf(scene, () => engine.preview(programOf(scene, { controllers: ["c1"] })));
+        const said = await outputOf(scene, () => preview(programOf(scene, { controllers: ["c1"] })));
         assert.match(
             said,
             /cp: no longer listed: 10\.77\.0\.12, 10\.77\.0\.13 will be drained, removed from etcd and ERASED/,
@@ -139,7 +142,7 @@ describeEngine("a preview", (start) => {
 
         const newRole = programOf(scene, { ...edit, plane: { role: "controller" } });
         assert.match(
-            await refusalOf(scene, () => engine.preview(newRole)),
+            await refusalOf(scene, () => preview(newRole)),
             /Set `strategy: "in-place"`.*#replacement-refused/,
         );
         assert.deepEqual(

@@ -78,8 +78,18 @@ describeScenes("a node with a successor", __filename, [
         },
     },
     {
-        title: "keeps a new pool until a refresh has uncordoned the old one",
+        title: "is uncordoned by the revert of a killed replacement by a new pool",
         start,
+        async play(scene) {
+            scene.once(isCordon, scene.kill);
+            await scene.tryUp({ pools: { green: "w2" } });
+            await scene.up();
+            assert.deepEqual(scene.usable, ["c1", "w1"]);
+        },
+    },
+    {
+        title: 'keeps a new pool until a refresh has uncordoned the old one, with preview: "offline"',
+        start: { ...start, all: { preview: "offline" } },
         async play(scene) {
             scene.once(isCordon, scene.kill);
             await scene.tryUp({ pools: { green: "w2" } });

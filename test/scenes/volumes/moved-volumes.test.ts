@@ -173,8 +173,8 @@ describeScenes('drain.rules with volumes: "move"', __filename, [
         assert.deepEqual(scene.sim.getHost("w4").files.list("/mnt"), []);
     }),
     scenario("points the volume back if the pod cannot start on the target", async (scene, db) => {
-        scene.sim.getHost("w4").missingImages.add("db");
-        assert.match(await scene.tryUp(REPLACED), /db-0 is not Ready on w4: ImagePullBackOff/);
+        scene.sim.getHost("w4").mountError = "no such device";
+        assert.match(await scene.tryUp(REPLACED), /db-0 is not Ready on w4/);
         await assertServesFrom(scene, db, "w1");
     }),
     scenario(

@@ -22,14 +22,20 @@ function taintedNodes(scene: Scene): string[] {
     return nodes.filter((node) => taintKeysOf(node).includes(TAINT)).map(({ metadata }) => metadata.name);
 }
 
-const FAULTS: Readonly<Record<string, readonly [(host: SimHost) => void, RegExp]>> = {
-    "cannot be pulled": [(host) => host.missingImages.add("db"), /ImagePullBackOff/],
+type Faults = Readonly<Record<string, readonly [(host: SimHost) => void, RegExp]>>;
+
+/** The faults that the pull before the eviction of a single replica does not find. */
+const START_FAULTS: Faults = {
     "cannot mount its volume": [(host) => (host.mountError = NO_NFS), /FailedMount: .*mount\.nfs/],
     "keeps exiting": [(host) => host.crashingImages.add("db"), /exited with code 1/],
 };
+const FAULTS: Faults = {
+    "cannot be pulled": [(host) => host.missingImages.add("db"), /ImagePullBackOff/],
+    ...START_FAULTS,
+};
 
 describeScenes("putting pods back after a failed replacement", __filename, [
-    ...Object.entries(FAULTS).map(([what, [damage, cause]]) => ({
+    ...Object.entries(START_FAULTS).map(([what, [damage, cause]]) => ({
         title: `returns a pod that ${what}, within a minute of the default timeout`,
         start: { ...start, plain: false, pools: { pool: "w1 w2" } },
         async play(scene: Scene) {
