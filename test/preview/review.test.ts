@@ -153,7 +153,7 @@ describe("the offline preview", () => {
         const said = await preview(state, program({}, { hosts: hosts.slice(10) }));
         assert.match(
             said,
-            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED\n +Persistent .*\n$/,
+            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED\n$/,
         );
     });
 
@@ -176,7 +176,7 @@ describe("the offline preview", () => {
             hosts.map((host) => new MkeControllerNode(host, { host, cluster: { controllers: hosts } }));
         assert.match(
             await edit(separate(C), separate(C.slice(0, 2))),
-            /10\.0\.1\.3 will be .*ERASED\n +Persistent .*\n.*3 → 2 controllers/,
+            /10\.0\.1\.3 will be .*ERASED\n.*3 → 2 controllers/,
         );
     });
 
