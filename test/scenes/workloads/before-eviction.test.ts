@@ -120,15 +120,15 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
-        title: 'only warn of a pinned pod under drain.protection: "none", whose run does not wait hours for it',
+        title: 'let a pinned pod go under drain.protection: "none", whose run does not wait hours for it',
         start: { ...start, all: { drain: { protection: "none" } } },
         async play(scene) {
             await setNodeName(scene, scene.apps.add({ name: "vpn", on: ["w1"] }), "w1");
             const edit = { pools: REPLACE_W1.pools };
             assert.equal(await scene.preview(edit), "");
-            assert.match(scene.warnings, PINNED);
             const startedAt = scene.sim.now;
             await scene.up(edit);
+            assert.match(scene.warnings, /default\/vpn/);
             assert.ok(scene.sim.now - startedAt < 1200);
         },
     },
