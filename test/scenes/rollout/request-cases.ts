@@ -7,7 +7,7 @@ import { addSystemPods } from "./harm";
 
 export const REQUEST_CASES: readonly RolloutCase[] = [
     {
-        title: "lists the Nodes four times to restart a worker, and never lists the pods of its peers",
+        title: "lists the Nodes five times to restart a worker, and never lists the pods of its peers",
         start: { controllers: ["c1"], workers: ["w1"], others: ["w2"] },
         async play(fleet) {
             addSystemPods(fleet.sim);
@@ -16,8 +16,8 @@ export const REQUEST_CASES: readonly RolloutCase[] = [
             await fleet.up({ pool: { restartTriggers: [1] } });
             const count = (text: string): number => urls.filter((url) => url.includes(text)).length;
             assert.deepEqual(fleet.restarted, ["w1"]);
-            // One plan before its turn, two in it, and the check of `maxUnavailable`.
-            assert.deepEqual({ nodes: count("/nodes?"), peerPods: count("nodeName=w2") }, { nodes: 4, peerPods: 0 });
+            // The run's search for unfinished changes, one plan before the turn, two in it, and `maxUnavailable`.
+            assert.deepEqual({ nodes: count("/nodes?"), peerPods: count("nodeName=w2") }, { nodes: 5, peerPods: 0 });
         },
     },
     {

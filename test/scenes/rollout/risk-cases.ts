@@ -61,7 +61,7 @@ export const RISK_CASES: readonly RolloutCase[] = [
         },
     },
     {
-        title: "restarts the other workers together once the first has recovered",
+        title: "restarts each worker of a pool without maxUnavailable only after the last one has recovered",
         start: { controllers: ["c1"], workers: WORKERS },
         async play(fleet) {
             const { sim } = fleet;
@@ -71,7 +71,7 @@ export const RISK_CASES: readonly RolloutCase[] = [
                     alreadyDown.push(WORKERS.filter((one) => !runningVersion(sim.getHost(one))).length);
             });
             await fleet.converge(FLAG);
-            assert.deepEqual(alreadyDown, [0, 0, 1]);
+            assert.deepEqual(alreadyDown, [0, 0, 0]);
         },
     },
     {

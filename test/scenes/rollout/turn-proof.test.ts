@@ -168,16 +168,14 @@ describeScenes("a node's turn", __filename, [
         },
     },
     {
-        title: "names --refresh if a killed and reverted restart defers it, and that run applies the change",
+        title: "is not deferred by a killed restart in another pool, which the same run reverts",
         start: { cp: "c1", pools: { pool: "w1", other: "w2" } },
         async play(scene) {
             scene.once(isRestart, scene.kill);
             await scene.tryUp(inPool(SETTING));
             await scene.wait();
             await scene.up({ args: { other: SETTING } });
-            assert.match(scene.warnings, /deferred[^]*--refresh/);
-            await scene.refresh();
-            await scene.up({ args: { other: SETTING } });
+            assert.doesNotMatch(scene.warnings, /deferred/);
             assert.equal(scene.sim.events.filter(isRestart).at(-1)?.host, "w2");
         },
     },
