@@ -94,15 +94,15 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             assert.equal(scene.sim.events.filter(isRestart).length, 1);
         },
     },
-    ...["a refresh", "another edit"].map((trigger): SceneCase => ({
+    ...["a refresh", "another edit", "an edit with an offline preview"].map((trigger): SceneCase => ({
         title: `${trigger} leads to the revert of an update`,
-        start,
+        start: trigger.includes("offline") ? { ...start, all: { preview: "offline" } } : start,
         async play(scene) {
             await scene.up(withW2());
             await killLate(scene, SETTINGS);
             if (trigger === "a refresh") await scene.refresh();
             const program = withW2(trigger === "a refresh" ? {} : { labels: { zone: "a" } });
-            if (trigger === "another edit") {
+            if (trigger.includes("offline")) {
                 await scene.up(program);
                 assert.match(scene.warnings, /needs a restart of k0s, [^]*The next `pulumi up` announces and runs it/);
             }
