@@ -35,7 +35,7 @@ export const WORDINGS: Readonly<Record<Exclude<DriftKind, "other">, Wordings>> =
     environment: ["the environment of the k0s service differs from the program"],
     "unapplied-input": ["`{subject}` was last applied to the host with another value"],
     "settings-to-load": ["k0s must restart to load {subject}"],
-    "settings-unloaded": ["k0s has not loaded {subject}; to restart it, change the node's `restartTriggers`"],
+    "settings-unloaded": ["k0s may not have loaded {subject}; to restart it, change the node's `restartTriggers`"],
     taint: ["taint {subject} of Node {node} differs from the program"],
     "label-missing": ["label {subject} of Node {node} is missing"],
     "label-undeclared": ["label {subject} of Node {node} is not in the program"],

@@ -12,7 +12,7 @@ export function troubledIn({ status }: StateScenario): string[] {
 }
 
 export const UNLOADED_DRIFT =
-    "not repaired by up: k0s has not loaded spec.workerProfiles[default]; to restart it, change the node's `restartTriggers`";
+    "not repaired by up: k0s may not have loaded spec.workerProfiles[default]; to restart it, change the node's `restartTriggers`";
 
 /** The recorded outputs after a refresh. Releases up to 0.12.0 did not store that starting a stopped k0s disrupts nothing. */
 export function afterRefresh({ stopped, hasUnloadedSetting }: StateScenario, recorded: RawObject): RawObject {
