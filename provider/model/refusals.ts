@@ -8,6 +8,9 @@ import type { Role } from "./inputs";
 export const DESTROY_CLUSTER_ADVICE =
     "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
+export const STOP_MANAGING_ADVICE =
+    "To stop managing the cluster and leave it running, run `pulumi state delete --target-dependents URN` for each node.";
+
 /** The error for an update whose `cluster` input refers to a cluster that the node does not belong to. */
 export function otherClusterError(
     {

@@ -3,6 +3,7 @@ import type { MembershipProtocol } from "./membership-protocol";
 import { formatCount } from "../../basics/text";
 import { majority } from "../../model/membership/majority";
 import { RESTORE_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
+import { STOP_MANAGING_ADVICE } from "../../model/refusals";
 
 /** etcd's voter counts before a removal, and the state of the target: the member to be removed. */
 export interface MemberRemoval {
@@ -54,6 +55,7 @@ export const LAST_CONTROLLER_ADVICE = adviceText([
         '(`onLastController: "reset"` on a standalone resource), run `pulumi up` to store the setting, ' +
         "then remove it.",
     "To keep the cluster, add another controller first.",
+    STOP_MANAGING_ADVICE,
 ]);
 /** Advice for a member that is not yet a voter. */
 export const UNFINISHED_JOIN_ADVICE = adviceText([

@@ -88,7 +88,7 @@ export function findPartialDestroy(
     };
 }
 
-function listRecordedNodes(
+export function listRecordedNodes(
     cluster: ClusterFacts,
     resources: readonly StoredResource[] = [],
 ): (RecordedNode & { kind: NodeKind; urn: string })[] {
@@ -113,7 +113,7 @@ function listRecordedNodes(
     ].map((one) => ({ ...one, urn: urns.get(nodeKey(one.kind, one.owner)) ?? buildNodeUrn(one.owner, one.kind) }));
 }
 
-function mayEndCluster({ onLastController, lifecycle }: RawObject): boolean {
+export function mayEndCluster({ onLastController, lifecycle }: RawObject): boolean {
     return onLastController === "reset" || parseLifecycle(lifecycle).resetsOnDestroy === true;
 }
 

@@ -15,6 +15,7 @@ export interface StoredResource {
     readonly retainOnDelete: boolean;
     /** Pulumi skips its delete if it also deletes the resource that `deletedWith` names. */
     readonly hasDeletedWith?: true;
+    readonly hasReplaceWith?: true;
     /** Its replacement was created, and the next `up` deletes it. */
     readonly isPendingDelete: boolean;
     /** A delete-first replacement has deleted it, and has not created its successor. */
@@ -69,6 +70,7 @@ function toStoredResource(value: unknown): StoredResource {
         protect: resource["protect"] === true,
         retainOnDelete: resource["retainOnDelete"] === true,
         ...(asString(resource["deletedWith"]) !== undefined && { hasDeletedWith: true }),
+        ...(asArray(resource["replaceWith"]).length > 0 && { hasReplaceWith: true }),
         isPendingDelete: resource["delete"] === true,
         isPendingReplacement: resource["pendingReplacement"] === true,
     };

@@ -16,6 +16,8 @@ import { inRetryScope } from "../../basics/retry-scope";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
+import { refuseUnpermittedEnd } from "../../decide/removal/cluster-end";
+import type { CommandFacts } from "../../decide/removal/partial-destroy";
 import { checkRunGuards, refuseDestroyingCluster } from "../../decide/removal/run-guards";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { selectFellowDepartures } from "../../decide/api-access/withdrawn-controllers";
@@ -56,6 +58,7 @@ import { withReplacementQueue } from "./delete-before-replace";
 import { retryScopeOf } from "../reconcile/retry-scope";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, handoverOf } from "./handover";
+import { readCommandFacts } from "./partial-destroy";
 import { waitIfAddressIsPinned } from "./pinned-controller";
 import { redirectAndRetry } from "./redirect-workers";
 import type { Handover } from "../../model/drains/handover";
@@ -70,7 +73,11 @@ const STORED_CONNECTION_ADVICE =
 
 type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
-type NodeToDelete = NodeWithState & { inputs: NodeInputs; readonly isEarly: boolean };
+type NodeToDelete = NodeWithState & {
+    inputs: NodeInputs;
+    readonly isEarly: boolean;
+    commandFacts?: Omit<CommandFacts, "isStrict">;
+};
 
 /**
  * Removes a node from its cluster and resets its host. The delete fails before any change if the cluster would not
@@ -120,6 +127,7 @@ function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover):
 async function reconcileDelete(node: NodeToDelete): Promise<void> {
     node.inputs = await withWorkingCredentials(node);
     if (await deleteIfClusterDestroyed(node)) return;
+    node.commandFacts = await readCommandFacts(node.run, node.state);
     try {
         await reconcile(node, deleteTask(node));
     } catch (error) {
@@ -227,8 +235,14 @@ function findFormerComponent({ run, state, inputs }: NodeToDelete): Component | 
 }
 
 /** Refuses a delete that looks unintended, such as the delete of a host that the program still lists. */
-function checkDeleteGuards({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {
-    return checkRunGuards(deleteContextOf(run, state), { ...facts, isLastController: isLastController(facts) });
+function checkDeleteGuards({ run, state, commandFacts }: NodeToDelete, facts: Facts): Refusal | undefined {
+    const context = deleteContextOf(run, state);
+    const isLast = isLastController(facts);
+    const refusal = checkRunGuards(context, { ...facts, isLastController: isLast });
+    // `ignoreChanges: ["*"]` hides the manifest, so the declared controllers are unknown.
+    const isProgramHidden = run.program.hasStoredNodes && run.program.batchCount === 0;
+    if (refusal !== undefined || isLast || isProgramHidden) return refusal;
+    return commandFacts && refuseUnpermittedEnd(context, facts.cluster, commandFacts);
 }
 
 /** Removes the last controller, which destroys the cluster (safety.md 24). */

@@ -60,7 +60,10 @@ describeEngine("the limits of a control plane", (start) => {
         const { engine } = outage.scene;
         const target = [await engine.urnOf("controller-d")];
         await outage.refuses({ controllers: ABC }, /minControllers \(4\)[^]*without `--target`/, { target });
-        await assert.rejects(engine.destroyWithProgram(outage.program({ controllers: ABC })), /minControllers \(4\)/);
+        await assert.rejects(
+            engine.destroyWithProgram(outage.program({ controllers: ABC })),
+            /minControllers \(4\)|nothing permits that/,
+        );
         await outage.refuses({ controllers: ABC, plane: { cluster: { minControllers: 4 } } }, /minControllers \(4\)/);
         await outage.reaches({ controllers: ABC });
 

@@ -87,3 +87,19 @@ describeEngine("a NotReady worker with a local volume", (start) => {
         assert.match(engine.output.join(""), /data-db-0 would be moved/);
     });
 });
+
+describeEngine("a cluster that nothing permits to end, under the Pulumi CLI", (start) => {
+    it("loses no node to a destroy or an empty program, even with --parallel 1", async () => {
+        const { sim, engine, program: plainNodes } = await start(["c2", "w1", "w2"], STEADY);
+        await engine.up(plainNodes(["c1", "c2"], ["w1", "w2"]));
+        await assert.rejects(engine.destroy({ parallel: 1 }), /nothing permits that/);
+        await assert.rejects(engine.up(plainNodes([]), { parallel: 1 }), /nothing permits that[^]*Put the nodes back/);
+        assert.deepEqual(
+            [sim.memberNames(), await engine.resourceNames("WorkerNode")],
+            [
+                ["c1", "c2"],
+                ["w1", "w2"],
+            ],
+        );
+    });
+});

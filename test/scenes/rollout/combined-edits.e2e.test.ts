@@ -99,7 +99,8 @@ describeEngine(
             const scene = await start(["c2", "c3"], BALANCED);
             await adopt(scene, { controllers: ABC, plane: { ...PERMITTED, cluster: { minControllers: 1 } } });
             await powerOff(scene, "c1");
-            await assert.rejects(scene.engine.destroy(), /quorum/);
+            // Only a provider that can read the CLI's arguments knows that every controller would go.
+            await assert.rejects(scene.engine.destroy(), /quorum|nothing permits that/);
             assert.equal(scene.sim.members().length, 3);
         });
     },

@@ -23,16 +23,16 @@ describeEngine(
             assert.equal(atOnce(scene, CONTROLLERS, 0, ON_ITS_OWN), 1);
             assert.deepEqual(await engine.refresh(), { same: 1 + CONTROLLERS.length + WORKERS.length });
 
-            const began = sim.events.length;
             // All at once: no controller begins when the workers have gone already.
-            await assert.rejects(engine.destroy({ parallel: CONTROLLERS.length + WORKERS.length }), /onLastController/);
-            const [left = "", ...others] = scene.sim.memberNames();
-            assert.deepEqual(others, []);
-            assert.deepEqual(await engine.resourceNames("mke:ControllerNode"), [left]);
-            assert.deepEqual(await engine.resourceNames("mke:WorkerNode"), []);
-            const gone = [...CONTROLLERS, ...WORKERS].filter((name) => name !== left);
-            for (const name of gone) assert.deepEqual(leftOn(sim.getHost(name)), []);
-            assert.deepEqual(namesOfNodes(scene), [left]);
+            const parallel = CONTROLLERS.length + WORKERS.length;
+            await assert.rejects(engine.destroy({ parallel }), /nothing permits that[^]*onLastController/);
+            assert.equal(namesOfNodes(scene).length, CONTROLLERS.length + WORKERS.length);
+
+            const controllers = program(CONTROLLERS, [], { onLastController: "reset" });
+            await engine.up(() => Promise.all([controllers(), program([], WORKERS)()]).then(() => undefined));
+            sim.assertInvariants();
+            const began = sim.events.length;
+            await engine.destroy({ parallel });
             assert.ok(atOnce(scene, WORKERS, began) > 1, "workers leave side by side");
             assert.equal(atOnce(scene, CONTROLLERS, began, ON_ITS_OWN), 1);
             const firstLeave = sim.events.findIndex(({ kind }, at) => at >= began && kind === "etcd");
@@ -41,13 +41,8 @@ describeEngine(
                 .filter(({ kind, detail }) => kind === "node" && /^w.* deleted$/.test(detail));
             assert.deepEqual(later, [], "no controller leaves before the workers are gone");
             assert.match(engine.output.join(""), /c\d .*waiting for this run's operations on w\d+/);
-            assert.deepEqual(await engine.refresh(), { same: 2 });
-
-            await engine.up(program([left], [], { onLastController: "reset" }));
-            sim.assertInvariants();
-            await engine.destroy();
             for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.getHost(name)), []);
-            assert.deepEqual(await engine.resourceNames("mke:ControllerNode"), []);
+            assert.deepEqual(await engine.resourceNames("Node"), []);
         });
 
         it("go with the cluster in one destroy, also where few of them may go at a time @long", async () => {

@@ -99,10 +99,14 @@ const WAYS: Record<string, Way> = {
         leave: (scene) => scene.destroy(),
         outcomes: REFUSED,
     },
-    "a destroy without onDestroy": { start: { plane: {} }, leave: (scene) => scene.destroy(), outcomes: REFUSED },
-    "a destroy without onDestroy, whose state cannot be exported": {
+    "a destroy without onDestroy, with unknown arguments": {
         start: { plane: {} },
-        leave: (scene) => scene.destroy({ failsExport: true }),
+        leave: (scene) => scene.destroy({ hidesArguments: true }),
+        outcomes: REFUSED,
+    },
+    "a destroy without onDestroy, whose arguments and state cannot be read": {
+        start: { plane: {} },
+        leave: (scene) => scene.destroy({ failsExport: true, hidesArguments: true }),
         outcomes: REFUSED,
     },
     "a destroy beside a Node that no stack manages": {

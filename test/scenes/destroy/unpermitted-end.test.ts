@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
+import type { SceneProgram } from "../../world/engine/scene-program";
+
+const REFUSED = /would remove every controller, which destroys the cluster, and nothing permits that/;
+const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" } as const;
+const PLAIN = { ...COMPONENTS, plain: true } as const;
+const SMALL = { cp: "c1", pools: { pool: "w1 w2" } } as const;
+
+const renamedPlane: NonNullable<SceneProgram["declare"]> = (shared, hosts) => {
+    const plane = new MkeControlPlane("plane", { ...shared, adopt: "takeOver", hosts: hosts("cp") });
+    const pool = new MkeWorkerPool("pool", { ...shared, cluster: plane.cluster, hosts: hosts("pool") });
+    return [...Object.values(plane.nodes), ...Object.values(pool.nodes)];
+};
+
+function followingTheAdvice(name: string, start: SceneCase["start"], input: string): SceneCase {
+    return {
+        title: `erases none of the ${name}, until the permission that it advises is stored`,
+        start,
+        async play(scene) {
+            for (const options of [{}, { parallel: 1 }, { flags: ["--target=**"] }]) {
+                const errors = await scene.destroy(options);
+                assert.match(errors, REFUSED);
+                assert.ok(errors.includes(`\`${input}: "reset"\``), errors);
+            }
+            assert.deepEqual([scene.erased, scene.usable.length], [[], 5]);
+            await scene.up({ plane: { [input]: "reset" } });
+            assert.deepEqual([await scene.destroy(), scene.erased.length], ["", 5]);
+        },
+    };
+}
+
+describeScenes("a run that would end the cluster without permission", __filename, [
+    followingTheAdvice("plain resources", PLAIN, "onLastController"),
+    followingTheAdvice("components' nodes", COMPONENTS, "onDestroy"),
+    {
+        title: "erases nothing if the program is empty by mistake, and the revert changes nothing",
+        start: PLAIN,
+        async play(scene) {
+            const errors = await scene.tryUp({ cp: "", pools: {} }, { flags: [] });
+            assert.match(errors, REFUSED);
+            await scene.up();
+            assert.deepEqual([scene.erased, scene.outcomes], [[], []]);
+        },
+    },
+    {
+        title: "leaves the cluster running once the nodes are deleted from the state, as it advises",
+        start: SMALL,
+        async play(scene) {
+            assert.match(await scene.destroy(), /To stop managing the cluster.*pulumi state delete/);
+            scene.stack.state.clear();
+            assert.deepEqual([await scene.destroy(), scene.usable], ["", ["c1", "w1", "w2"]]);
+        },
+    },
+    {
+        title: "erases no worker of a control plane if the state cannot be read",
+        start: SMALL,
+        async play(scene) {
+            assert.match(await scene.destroy({ failsExport: true }), REFUSED);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "erases no plain resource if neither the state nor the arguments can be read",
+        start: PLAIN,
+        async play(scene) {
+            assert.match(await scene.destroy({ failsExport: true, hidesArguments: true }), REFUSED);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "is not a targeted destroy, even if its arguments cannot be read",
+        start: PLAIN,
+        async play(scene) {
+            assert.equal(await scene.destroy({ targets: ["w1"], hidesArguments: true }), "");
+            assert.equal(await scene.destroy({ excludes: ["c1"] }), "");
+            assert.deepEqual(scene.erased.toSorted(), ["c2", "c3", "w1", "w2"]);
+        },
+    },
+    {
+        title: "is not the destroy of a stack whose cluster has another controller",
+        start: PLAIN,
+        async play(scene) {
+            scene.stack.state.delete("c1");
+            assert.deepEqual([await scene.destroy(), scene.usable], ["", ["c1"]]);
+        },
+    },
+    {
+        title: "is not the destroy of a stack that retains its controllers",
+        start: SMALL,
+        async play(scene) {
+            scene.stack.storedOptions.set("cp-n1", { retainOnDelete: true });
+            assert.equal(await scene.destroy({ excludes: ["cp-n1"], flags: [] }), "");
+            assert.deepEqual(scene.erased.toSorted(), ["w1", "w2"]);
+        },
+    },
+    {
+        title: "is not a shrink beside a takeover of every controller",
+        start: SMALL,
+        async play(scene) {
+            await scene.up({ declare: renamedPlane, pools: { pool: "w1" } });
+            assert.deepEqual(scene.erased, ["w2"]);
+        },
+    },
+]);
