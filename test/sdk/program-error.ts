@@ -27,7 +27,10 @@ export async function programErrorOf(program: () => unknown): Promise<string> {
             }
             for (let attempt = 0; attempt < 100 && errors.length === 0; attempt++) await sleep(20);
             // Every Output that is derived from the invalid one rejects too.
-            for (let count = 0; count < errors.length; await sleep(20)) count = errors.length;
+            for (let count = 0; count < errors.length;) {
+                count = errors.length;
+                await sleep(20);
+            }
             assert.deepEqual(
                 registered.filter(({ inputs }) => "host" in inputs).map(({ name }) => name),
                 [],

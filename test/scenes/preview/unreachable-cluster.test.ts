@@ -46,7 +46,7 @@ describeScenes("a preview that cannot reach the cluster", __filename, [
         title: "passes with one warning on a runner that lacks the program's key",
         start: START,
         async play(scene) {
-            const { privateKey = "", ...connection } = scene.sim.connectionArgs("c1");
+            const { privateKey, ...connection } = scene.sim.connectionArgs("c1");
             const all = { connection };
             await scene.up({ all }, { env: { PULUMI_MKE_PRIVATE_KEY: privateKey } });
             for (const [edit, plan] of [[{}, /^/] as const, ...EDITS]) {

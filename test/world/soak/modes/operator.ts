@@ -304,8 +304,10 @@ class SimulatedUser {
         await scene.wait(SETTLE_SECONDS);
         while (!(await this.up())) {
             if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
-            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined)
-                return this.trial.checker.report("stuck: a run failed after every cause was removed");
+            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) {
+                this.trial.checker.report("stuck: a run failed after every cause was removed");
+                return;
+            }
         }
     }
 
