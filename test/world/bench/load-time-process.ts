@@ -1,10 +1,16 @@
-/** A child process that measures how long the provider takes to load for a preview, after Pulumi's SDK has loaded. */
+/** A child process that measures how long the provider takes to load for an offline preview, after Pulumi's SDK has loaded. */
 import { createRequire } from "node:module";
 import type * as Provider from "../../../provider";
 import { serve } from "./bench-process";
 import { SDK_LOAD_SECONDS } from "./sdk-load-time";
 
-const INPUTS = { host: "10.0.0.12", cluster: { controllers: [{ host: "10.0.0.11" }] }, owner: "org/project/stack/w1" };
+/** These hosts do not exist, and a live preview would connect to them. pool-preview.ts measures the live preview. */
+const INPUTS = {
+    preview: "offline",
+    host: "10.0.0.12",
+    cluster: { controllers: [{ host: "10.0.0.11" }] },
+    owner: "org/project/stack/w1",
+};
 
 export const methods = {
     /** Returns both load times. The time of the provider includes its first calls of `check` and `diff`. */

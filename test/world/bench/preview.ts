@@ -40,7 +40,7 @@ export function benchCheckAndDiff(): Figure[] {
 /** Measures the time from when Pulumi's SDK has loaded until the first `check` and `diff` have returned. */
 export async function benchLoadTime(): Promise<Figure> {
     const starts = await repeat(STARTS, () => withProcess("load-time-process", (call) => call("load")));
-    return ratio("loading for a preview", minimum(starts, "providerMs"), minimum(starts, "sdkMs"), LOAD_GOAL);
+    return ratio("loading for an offline preview", minimum(starts, "providerMs"), minimum(starts, "sdkMs"), LOAD_GOAL);
 }
 
 /** Returns large values for the inputs that can grow, and separate credentials for each controller. */
