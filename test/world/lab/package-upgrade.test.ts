@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { it } from "mocha";
 import { skipWithout } from "../support/prerequisites";
 import { root } from "../support/root";
-import { assertCluster, eventually } from "./checks";
+import { assertCluster, eventually, waitForStableNodes } from "./checks";
 import { k0sInvocationIds } from "./inspect";
 import { describeOnOwnLab, folderOfSuite } from "./lab";
 import { c1, CONTROLLER_FLAGS, type Machine, PREFLIGHT, readLabFile, runOn, w1, WORKER_FLAGS } from "./machines";
@@ -50,6 +50,8 @@ describeOnOwnLab("a stack of release 0.15.0, after an upgrade of the package", {
         const created = await run(`npm install "${RELEASE}" @pulumi/pulumi; pulumi stack init prod; pulumi up --yes`);
         assert.equal(created.status, 0);
 
+        // A new Node is briefly NotReady, and so are its pods.
+        await waitForStableNodes(c1);
         await runOn(w1, `mkdir -p $(dirname ${DATA}); echo 42 >${DATA}`);
         // Only the volume and the StatefulSet: a disruption budget would stop the removal by itself.
         const [volume, database] = (await readLabFile("volumes.yaml")).split("\n---\n");
