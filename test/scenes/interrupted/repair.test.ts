@@ -33,7 +33,11 @@ describe("a node in state", function () {
             const written = changes().filter(({ detail }) => !detail.includes("/leases"));
             assert.deepEqual(
                 written.map(({ kind, detail, values }) => `${kind} ${detail} ${values?.["FILE"] ?? ""}`.trim()),
-                ["program write-file /etc/pulumi-mke/node.json", `api-write PATCH /api/v1/nodes/${name}`],
+                [
+                    "program write-file /etc/pulumi-mke/node.json",
+                    `api-write PATCH /api/v1/nodes/${name}`,
+                    ...(name === "w1" ? [] : [`api-write PATCH /apis/etcd.k0sproject.io/v1beta1/etcdmembers/${name}`]),
+                ],
             );
         });
 
