@@ -1,4 +1,4 @@
-import { messageOf, RefusedError } from "../provider/basics/errors";
+import { isFailure, messageOf, REFUSAL } from "../provider/basics/errors";
 import { formatMiB, printable } from "../provider/basics/text";
 import { parseClusterQueryInputs } from "../provider/inspect";
 import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
@@ -30,7 +30,7 @@ export const defrag: Command = (program, terminal, recordExit) =>
                 terminal.stdout.write(printable(`${formatReport(report).join("\n")}\n`));
                 return report.skipped.length === 0 ? EXIT.success : EXIT.failed;
             } catch (error) {
-                if (!(error instanceof RefusedError)) throw error;
+                if (!isFailure(error, REFUSAL)) throw error;
                 terminal.stderr.write(`${messageOf(error)}\n`);
                 return EXIT.refused;
             }

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import yargs, { type Argv } from "yargs";
-import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
+import { isFailure, messageOf } from "../provider/basics/errors";
 import { logInto } from "../provider/basics/log";
 import { withNextStep } from "../provider/basics/next-step";
 import { backup } from "./backup";
@@ -68,7 +68,7 @@ function readPackageVersion(): string {
 }
 
 function isUsageError(error: unknown): boolean {
-    return [UsageError, InputError, LocalFileError].some((errorClass) => error instanceof errorClass);
+    return error instanceof UsageError || isFailure(error, "invalid-input", "local-file");
 }
 
 function formatError(error: unknown): string {

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { fitSummary, formatMessage } from "../provider/basics/message";
-import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
+import { InputError, isFailure, messageOf, REFUSAL } from "../provider/basics/errors";
 import { formatCount, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
@@ -58,7 +58,7 @@ export const restore: Command = (program, terminal, recordExit) =>
                         print(["", `Nothing was changed. To restore, add --confirm ${preview.backup.clusterId}`]);
                 });
             } catch (error) {
-                if (!(error instanceof RefusedError)) throw error;
+                if (!isFailure(error, REFUSAL)) throw error;
                 terminal.stderr.write(`${messageOf(error)}\n`);
                 return EXIT.refused;
             }

@@ -1,6 +1,7 @@
 /**
  * Error classes. The summary of a message (message.ts) is `<stage> on <host>: <what failed> (exit N)`, and its evidence
- * is the abridged output. The error itself, not the code that catches it, determines whether a retry can help.
+ * is the abridged output. The code that creates an error states its kind, and the code that catches it names the kinds
+ * that it handles.
  */
 
 import { runbookLink, type Topic } from "./topics";
@@ -82,7 +83,46 @@ export interface ErrorDetails {
     readonly matrixCell?: { readonly scenario: number; readonly verdict: string | undefined } | undefined;
 }
 
+/** The host, or a server behind it, has not responded. That does not prove it dead. */
+export const UNREACHABLE = ["no-response", "port-closed", "dropped"] as const;
+/** Another attempt with the same settings would fail too. */
+export const NO_ACCESS = ["no-access", "no-forwarding"] as const;
+export const NO_CONNECTION = [...UNREACHABLE, ...NO_ACCESS, "host-key"] as const;
+export const API_UNAVAILABLE = ["api-busy", "api-broken"] as const;
+export const API_ERROR = [...API_UNAVAILABLE, "api-rejected"] as const;
+/** Repeating the call may succeed without any intervention. */
+export const MAY_PASS = [...UNREACHABLE, ...API_UNAVAILABLE, "timeout"] as const;
+export const REFUSAL = ["refused", "host-changed", "cancelled"] as const;
+
+/** The table under "Failures" in docs/development/architecture.md states what each kind proves. */
+export type FailureKind =
+    | (typeof NO_CONNECTION | typeof API_ERROR | typeof REFUSAL)[number]
+    | ("timeout" | "command-failed" | "lock" | "other-machine" | "engine-gone" | "invalid-input" | "local-file");
+
+export type Failure<Kind extends FailureKind> = MkeError & { readonly kind: Kind };
+
+/** True if `error` has one of these kinds. Without any, it is true for every failure. It is never true for a bug. */
+export function isFailure<Kind extends FailureKind>(
+    error: unknown,
+    ...kinds: readonly (Kind | readonly Kind[])[]
+): error is Failure<Kind> {
+    return error instanceof MkeError && (kinds.length === 0 || kinds.flat().some((kind) => kind === error.kind));
+}
+
+/** Awaits `call`. A failure of one of these kinds is an answer, which `answer` converts. Any other error propagates. */
+export function recover<T, U>(
+    call: Promise<T>,
+    kinds: readonly FailureKind[],
+    answer: (error: MkeError) => U | Promise<U>,
+): Promise<T | U> {
+    return call.catch((error: unknown) => {
+        if (!isFailure(error, kinds)) throw error;
+        return answer(error);
+    });
+}
+
 export abstract class MkeError extends Error {
+    abstract readonly kind: FailureKind;
     /** True if repeating the step may succeed without any intervention. */
     abstract readonly retryable: boolean;
 
@@ -127,6 +167,7 @@ export abstract class MkeError extends Error {
 
 /** The inputs are invalid, or conflict with the observed state. Nothing was changed. */
 export class InputError extends MkeError {
+    readonly kind = "invalid-input";
     readonly retryable = false;
 }
 
@@ -135,27 +176,35 @@ export class InputError extends MkeError {
  * the operation had already changed, usually nothing.
  */
 export class RefusedError extends MkeError {
+    readonly kind: (typeof REFUSAL)[number] = "refused";
     readonly retryable = false;
 }
 
 /** The host has changed since it was probed, and nothing was installed yet. The operation plans again. */
-export class HostChangedError extends RefusedError {}
+export class HostChangedError extends RefusedError {
+    override readonly kind = "host-changed";
+}
 
 /** The user has pressed Ctrl-C (safety.md 18). */
-export class CancelledError extends RefusedError {}
+export class CancelledError extends RefusedError {
+    override readonly kind = "cancelled";
+}
 
 /** A file on the machine that runs Pulumi cannot be read or written. */
 export class LocalFileError extends MkeError {
+    readonly kind = "local-file";
     readonly retryable = false;
 }
 
 /** The address now leads to a different machine than the operation was planned for. That machine was not changed. */
 export class OtherMachineError extends MkeError {
+    readonly kind = "other-machine";
     readonly retryable = false;
 }
 
 /** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
+    readonly kind: (typeof NO_CONNECTION)[number];
     readonly retryable: boolean;
     /**
      * The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that.
@@ -169,6 +218,13 @@ export class ConnectionError extends MkeError {
         this.retryable = details.retryable ?? true;
         this.refused = details.refused ?? false;
         this.dropped = details.dropped ?? false;
+        this.kind = !this.retryable
+            ? "no-access"
+            : this.refused
+              ? "port-closed"
+              : this.dropped
+                ? "dropped"
+                : "no-response";
     }
 }
 
@@ -194,6 +250,8 @@ export const BASTION_FORWARDING_ADVICE: Advice = [
 
 /** Unlike other connection errors, this is a finding about the host, which does respond. */
 export class ForwardingForbiddenError extends ConnectionError {
+    override readonly kind = "no-forwarding";
+
     constructor(details: Omit<ErrorDetails, "what"> & Partial<Pick<ErrorDetails, "what">>) {
         const what = "its SSH server forbids port forwarding";
         super({
@@ -214,6 +272,8 @@ export class ForwardingForbiddenError extends ConnectionError {
 
 /** The host's key does not match `hostKey`. This is never retried or bypassed. */
 export class HostKeyError extends ConnectionError {
+    override readonly kind = "host-key";
+
     constructor(details: ErrorDetails) {
         super({ ...details, retryable: false });
     }
@@ -221,6 +281,7 @@ export class HostKeyError extends ConnectionError {
 
 /** A remote command failed, or its output cannot be parsed. */
 export class CommandError extends MkeError {
+    readonly kind = "command-failed";
     readonly retryable: boolean;
 
     constructor(details: ErrorDetails & { readonly retryable?: boolean }) {
@@ -231,6 +292,7 @@ export class CommandError extends MkeError {
 
 /** The Kubernetes API, etcd or a registry returned an error. */
 export class ApiError extends MkeError {
+    readonly kind: (typeof API_ERROR)[number];
     readonly retryable: boolean;
     /** The HTTP status or gRPC code, if any. */
     readonly code: number | undefined;
@@ -239,16 +301,19 @@ export class ApiError extends MkeError {
         super(details);
         this.code = details.code;
         this.retryable = details.retryable ?? false;
+        this.kind = !this.retryable ? "api-rejected" : details.isTransient === false ? "api-broken" : "api-busy";
     }
 }
 
 /** A wait timed out. `what` describes the last observed state. */
 export class TimeoutError extends MkeError {
+    readonly kind = "timeout";
     readonly retryable = true;
 }
 
 /** Another operation holds the lock, or this operation has lost it. */
 export class LockError extends MkeError {
+    readonly kind = "lock";
     readonly retryable = true;
 }
 

@@ -7,6 +7,7 @@
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
+import { isFailure, UNREACHABLE } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
@@ -180,7 +181,7 @@ async function inspectCandidate(
             connection: await connectCandidate(request, candidate, deadline, (probedFacts) => (facts = probedFacts)),
         };
     } catch (error) {
-        if (needsOnlyOneController(request) && error instanceof AwayError && error.retryable)
+        if (needsOnlyOneController(request) && error instanceof AwayError && isFailure(error, UNREACHABLE))
             request.unresponsiveHosts?.markUnresponsive(candidate.host, startedAt);
         return toSkippedCandidate(candidate.host, error, facts);
     }

@@ -12,7 +12,7 @@
  * This file decides which controllers to try, and in which order. helper-candidates.ts inspects them.
  */
 import type { Deadline } from "../basics/deadline";
-import { ConnectionError, MkeError } from "../basics/errors";
+import { isFailure, type MkeError, UNREACHABLE } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { withoutWaiting } from "../basics/retry-scope";
 import { type Member, memberIdToHex } from "../model/cluster";
@@ -104,8 +104,7 @@ async function searchHelper(request: HelperRequest, deadline: Deadline): Promise
     };
     // A dead node can name no controller, and its successors have not joined. So step 7 must not wait for it.
     const skipDeadTarget = async (error: unknown): Promise<ClusterConnection> => {
-        const isDeadMember =
-            error instanceof ConnectionError && error.retryable && request.expectedCluster.clusterId !== undefined;
+        const isDeadMember = isFailure(error, UNREACHABLE) && request.expectedCluster.clusterId !== undefined;
         const previous = isDeadMember ? await tryPreviousControllers() : undefined;
         if (previous === undefined) throw error;
         return previous;
@@ -212,7 +211,7 @@ async function discoverViaTarget(
     try {
         return (await request.discoverControllers?.(deadline, onProbed)) ?? [];
     } catch (error) {
-        const isUnreachable = error instanceof ConnectionError && error.retryable;
+        const isUnreachable = isFailure(error, UNREACHABLE);
         if (!isUnreachable) throw error;
         const shouldReportLater = possibleMembers(search).length > 0 || error instanceof LostHostError;
         if (!shouldReportLater) throw error;
@@ -317,7 +316,7 @@ function throwIfOnlyControllerUnusable(host: string, error: unknown, deadline: D
 /** True if SSH works, but the controller cannot be queried. An `AwayError` means that SSH is unreachable. */
 function isReachableButDown(error: unknown): boolean {
     if (error instanceof AwayError || error instanceof UnsupportedStorageError) return false;
-    return error instanceof MkeError || error instanceof UnusableHelper;
+    return isFailure(error) || error instanceof UnusableHelper;
 }
 
 async function areAllRecordedAsRemoved(

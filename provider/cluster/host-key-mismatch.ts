@@ -1,4 +1,4 @@
-import { HostKeyError } from "../basics/errors";
+import { isFailure, type MkeError } from "../basics/errors";
 import type { ControllerAddress } from "../model/inputs";
 
 /**
@@ -12,7 +12,7 @@ import type { ControllerAddress } from "../model/inputs";
  * 3. If that fails too, `rethrow` reports the stored error.
  */
 export class DeferredHostKeyMismatch {
-    error: HostKeyError | undefined;
+    error: MkeError | undefined;
 
     constructor(
         /**
@@ -27,7 +27,7 @@ export class DeferredHostKeyMismatch {
     /** The `catch` handler for step 1. Stores the error and returns an empty list of controllers, or else throws. */
     readonly deferError = (error: unknown): readonly ControllerAddress[] => {
         const { target, candidates } = this;
-        if (!(error instanceof HostKeyError) || target === undefined) throw error;
+        if (!isFailure(error, "host-key") || target === undefined) throw error;
         const { password, sudoPassword } = target.connection;
         // Step 2 could reveal a password to an unverified machine, so fail now if c1 is the only listed controller. If
         // c2 is listed too, failing would protect nothing: operations on c2 log in to c1 with the password anyway.

@@ -3,7 +3,7 @@
  * may still list such a host. This module keeps operations from waiting for the full SSH timeout on it.
  */
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
-import { ConnectionError } from "../basics/errors";
+import { isFailure, UNREACHABLE } from "../basics/errors";
 import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import { AwayError } from "./shared-controller";
 
@@ -42,7 +42,7 @@ export async function failFastIfHostLost<T>(
     try {
         return await Promise.race([result, timeoutIfLost]);
     } catch (error) {
-        const isUnreachable = error instanceof ConnectionError && error.retryable;
+        const isUnreachable = isFailure(error, UNREACHABLE);
         if (!unresponsiveHosts.isLost(host) || !isUnreachable) throw error;
         unresponsiveHosts.markUnresponsive(host, startedAt);
         throw new LostHostError(host);

@@ -9,15 +9,15 @@ import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import {
     adviceText,
-    ApiError,
     ConnectionError,
     findHardenedHostError,
-    isTransient,
+    isFailure,
+    MAY_PASS,
     MissingCredentialsError,
-    MkeError,
+    type MkeError,
     reasonOf,
     RefusedError,
-    TimeoutError,
+    UNREACHABLE,
 } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
@@ -113,7 +113,7 @@ export interface SkippedCandidate extends ControllerState {
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
 export function toSkippedCandidate(host: string, error: unknown, facts?: HostFacts): SkippedCandidate {
-    const isK0sUnresponsive = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
+    const isK0sUnresponsive = error instanceof K0sUnresponsive || isFailure(error, "port-closed");
     const isDown =
         isK0sUnresponsive || [NoLeader, NeverJoined, NotInstalled].some((errorClass) => error instanceof errorClass);
     // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
@@ -126,14 +126,14 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
-        retryable: error instanceof MkeError && error.retryable,
+        retryable: isFailure(error, MAY_PASS, "lock"),
         hasNoCluster: error instanceof NoEvidenceOfCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
         isUnreachable: error instanceof AwayError,
-        isLoginRejected: error instanceof MkeError && error.details.isLoginRejected === true,
+        isLoginRejected: isFailure(error) && error.details.isLoginRejected === true,
         isK0sUnresponsive,
-        hasTimedOut: error instanceof TimeoutError,
+        hasTimedOut: isFailure(error, "timeout"),
         hasServerError: error instanceof NoLeader || isServerError(error),
         hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
@@ -143,7 +143,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
 }
 
 function isServerError(error: unknown): boolean {
-    return error instanceof ApiError && isTransient(error);
+    return isFailure(error, "api-busy");
 }
 
 /** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
@@ -155,7 +155,7 @@ export function repairAdviceOf(error: unknown): string | undefined {
 function conditionFromError(error: unknown): ControllerCondition | undefined {
     // "lost": the host is unreachable, and was declared permanently gone when a backup was restored.
     if (error instanceof LostHostError) return "lost";
-    return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
+    return isFailure(error, UNREACHABLE) ? "unreachable" : undefined;
 }
 
 /** What the stack's state adds to a search in which no listed controller can be used. */

@@ -12,7 +12,7 @@
  */
 import type { HostView, ProbePaths } from "../adapters/host";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
-import { ConnectionError, HostKeyError } from "../basics/errors";
+import { ConnectionError, isFailure, NO_ACCESS, UNREACHABLE } from "../basics/errors";
 import { sha256Hex } from "../basics/hash";
 import type { Connection, ControllerAddress } from "../model/inputs";
 import { ReadBatcher } from "../basics/read-batcher";
@@ -333,6 +333,6 @@ function isWithinAge(timestamp: number, milliseconds: number): boolean {
 }
 
 function classifySshError(error: unknown): unknown {
-    const isUnreachable = error instanceof ConnectionError && !(error instanceof HostKeyError);
+    const isUnreachable = isFailure(error, UNREACHABLE, NO_ACCESS);
     return isUnreachable ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
 }

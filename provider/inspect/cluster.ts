@@ -1,4 +1,4 @@
-import { MkeError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import { deepPrintable } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterQueryInputs } from "../inputs/query-inputs";
@@ -27,7 +27,7 @@ export async function queryCluster(
             return deepPrintable(buildClusterReport(facts, { leases, etcdVersion, mkeVersion }));
         });
     } catch (error) {
-        if (inputs.optional && error instanceof MkeError) return undefined;
+        if (inputs.optional && isFailure(error)) return undefined;
         throw error;
     }
 }

@@ -8,7 +8,7 @@ import type { HostView } from "../adapters/host";
 import { etcdQuotaOf, isEtcdNearlyFull } from "../model/settings/etcd-quota";
 import { readRunningConfig } from "../adapters/kube/local-api-server";
 import { Deadline } from "../basics/deadline";
-import { ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
+import { ConnectionError, isFailure, LockError, reasonOf } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import { type Log, prefixedLog } from "../basics/log";
 import type { ClusterConnection } from "../cluster/helper";
@@ -68,7 +68,7 @@ export function defragCluster(
             },
         ).catch((error: unknown) => {
             // Writing the Lease may itself have exceeded etcd's quota and raised the NOSPACE alarm.
-            if (error instanceof MkeError && isOutOfSpace(error.message)) return defragmentWithoutLock();
+            if (isFailure(error) && isOutOfSpace(error.message)) return defragmentWithoutLock();
             throw error;
         });
     });
@@ -136,7 +136,7 @@ async function connectMembers(
         else if (result.value !== undefined) memberClients.push(result.value);
     }
     // An unusable controller is only logged. An unexpected error, or a host that k0sctl has locked, stops the command.
-    const fatalError = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
+    const fatalError = failures.find((error) => !isFailure(error) || error.topic === "lock-held");
     // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
     // linearizable read.
     const helperClient = memberClients.find(({ id }) => id === cluster.helperControllerFacts.memberId);
@@ -151,7 +151,7 @@ async function connectMembers(
 /** The helper's own error among `failures`. It has none if SSH still works but k0s has stopped. */
 function helperFailure(host: string, failures: readonly unknown[]): unknown {
     return (
-        failures.find((error) => error instanceof MkeError && error.details.host === host) ??
+        failures.find((error) => isFailure(error) && error.details.host === host) ??
         new ConnectionError({
             stage: DEFRAG_STAGE,
             host,

@@ -1,5 +1,5 @@
 import { closeAll } from "../adapters/ssh/pool";
-import { messageOf, MkeError } from "../basics/errors";
+import { isFailure, messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { deepPrintable } from "../basics/text";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
@@ -80,7 +80,7 @@ export async function inspect(
         ]);
         // Repeated advice is kept where the report prints it first, which is with the cluster.
         const describe = (error: unknown): string =>
-            messageOf(error instanceof MkeError ? withAdviceOnce(run, "log", error) : error);
+            messageOf(isFailure(error) ? withAdviceOnce(run, "log", error) : error);
         const clusterReports = clusters.map((result) =>
             "failure" in result ? { error: describe(result.failure) } : result,
         );
@@ -109,7 +109,7 @@ async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, 
         return deepPrintable(buildHostReport(identity, await dryRun(run, inputsWithTimeout, state)));
     } catch (error) {
         // The "helper" is the controller through which the cluster is accessed.
-        const hasNoHelper = error instanceof MkeError && error.details.stage === FIND_HELPER_STAGE;
+        const hasNoHelper = isFailure(error) && error.details.stage === FIND_HELPER_STAGE;
         if (!hasNoHelper) return { identity, failure: error };
         const report = failedHostReport(identity, messageOf(error));
         const service = await probeService({ inputs: inputsWithTimeout, state: state ?? {} });

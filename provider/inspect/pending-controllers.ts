@@ -2,7 +2,7 @@
  * A program can declare controller c1 and also query c1's cluster, for example with `getKubeconfig`. In the first
  * preview the query fails, because c1 is not a controller yet. This file recognises such expected failures.
  */
-import { ConnectionError, type MkeError } from "../basics/errors";
+import { isFailure, type MkeError, NO_CONNECTION } from "../basics/errors";
 import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
 import { listedHostsOf } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
@@ -26,5 +26,5 @@ export function isPendingControllerError(
     if (!haveCommonAddress(listedHosts, controllers)) return false;
     // Both errors mean that none of the listed hosts is a controller.
     const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
-    return isClusterMissing || (mayCreateMachines && error instanceof ConnectionError);
+    return isClusterMissing || (mayCreateMachines && isFailure(error, NO_CONNECTION));
 }

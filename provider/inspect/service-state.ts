@@ -1,5 +1,5 @@
 /** The state of k0s on one host, which can be read while the cluster is unavailable. */
-import { ConnectionError } from "../basics/errors";
+import { isFailure, UNREACHABLE } from "../basics/errors";
 import { conditionOf, conditionOfUnit, type ControllerCondition } from "../cluster/outage";
 import type { HostFacts } from "../model/host";
 import type { NodeToProbe } from "../operations/reconcile/layout";
@@ -17,7 +17,7 @@ export async function probeService(node: NodeToProbe): Promise<ServiceState | un
     try {
         return serviceStateOf(await probeTarget(openTarget(node), node, seconds));
     } catch (error) {
-        return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
+        return isFailure(error, UNREACHABLE) ? "unreachable" : undefined;
     }
 }
 

@@ -1,7 +1,7 @@
 /** Connects a join token's operations to the cluster. */
 import type { Deadline } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
-import { MkeError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { ClusterConnection } from "../cluster/helper";
 import { expandControllers } from "../inputs/controllers";
@@ -69,7 +69,7 @@ export async function withIssuingCluster<T>(run: Run, state: JoinTokenState, act
                 cluster: { ...stored, id: clusterId, controllers: list() },
             });
         } catch (error) {
-            if (progress.hasConnected || !(error instanceof MkeError)) throw error;
+            if (progress.hasConnected || !isFailure(error)) throw error;
         }
     }
     return withListedCluster(state, action, { cluster: stored });

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import { redactUserValues } from "../adapters/k0s/redact-values";
 import type { Deadline } from "../basics/deadline";
-import { MkeError, reasonOf } from "../basics/errors";
+import { isFailure, reasonOf } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
 import { workerProfileOf } from "../decide/host/worker-config";
@@ -91,7 +91,7 @@ export type Reasons = Partial<Pick<TokenObservation, "replacementReason" | "upda
 
 /** What the state alone says about a token whose cluster could not be read. */
 export function reasonsWithoutCluster(state: JoinTokenState, error: unknown): Reasons {
-    if (!(error instanceof MkeError)) throw error;
+    if (!isFailure(error)) throw error;
     return {
         replacementReason: describeExpiry(state, Date.now()),
         updateReason: `the token could not be checked: ${reasonOf(error)}`,

@@ -1,7 +1,7 @@
 /** Deletes a join token. It counts as revoked only once the issuing cluster reports that its Secret is gone. */
 import { formatMessage } from "../basics/message";
 import type { Deadline } from "../basics/deadline";
-import { adviceText, CommandError, MkeError, RefusedError } from "../basics/errors";
+import { adviceText, CommandError, isFailure, type MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
 import { hasSurelyExpired } from "../decide/join/plan-join-token";
@@ -33,7 +33,7 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
             return;
         }
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         if (hasSurelyExpired(state, Date.now())) {
             log.line(`token ${tokenId} has expired`, "quiet");
             return;

@@ -14,7 +14,7 @@
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { formatMicroTime } from "../adapters/kube/parse";
 import { requireEngine } from "../basics/engine";
-import { MkeError } from "../basics/errors";
+import { isFailure, MAY_PASS } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { ReadBatcher } from "../basics/read-batcher";
 import { HeldLease } from "./held-lease";
@@ -130,7 +130,7 @@ async function attemptCatchingRetryable(request: AcquireRequest, observer: Lease
     try {
         return await takeIfNoConflict(request, observer);
     } catch (error) {
-        if (!(error instanceof MkeError && error.retryable)) throw error;
+        if (!isFailure(error, MAY_PASS, "lock")) throw error;
         observer.resetExpiryTimers();
         return { failure: error };
     }

@@ -6,7 +6,7 @@
  * a later run what to finish or roll back.
  */
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { LockError, reasonOf } from "../basics/errors";
+import { isFailure, LockError, reasonOf } from "../basics/errors";
 import type { OperationRecord } from "../model/host";
 import type { Log } from "../basics/log";
 import { isFree } from "./leases";
@@ -257,7 +257,7 @@ export class HeldLease implements HeldLock {
             await this.reload();
             return true;
         } catch (error) {
-            if (error instanceof LockError) return false;
+            if (isFailure(error, "lock")) return false;
             throw error;
         }
     }

@@ -1,5 +1,5 @@
 import { Deadline, awaitWithDeadline } from "../basics/deadline";
-import { LockError, MkeError, TimeoutError } from "../basics/errors";
+import { isFailure, TimeoutError } from "../basics/errors";
 import type { HeldLock } from "./held-lease";
 
 const WAIT_SECONDS = 3;
@@ -26,6 +26,6 @@ export function withRollbackLock<T extends { readonly heldLock: HeldLock }>(oper
 async function tryBriefly(call: Promise<void>): Promise<void> {
     const timeoutError = (): Error => new TimeoutError({ stage: "holding the lock", what: "no response in time" });
     await awaitWithDeadline(Deadline.afterSeconds(WAIT_SECONDS), call, timeoutError).catch((error: unknown) => {
-        if (error instanceof LockError || !(error instanceof MkeError)) throw error;
+        if (isFailure(error, "lock") || !isFailure(error)) throw error;
     });
 }

@@ -7,7 +7,7 @@ import type { Kube, LeaseObject } from "../adapters/kube";
 import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
-import { MkeError, reasonOf } from "../basics/errors";
+import { isFailure, reasonOf } from "../basics/errors";
 import { silentLog } from "../basics/log";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
@@ -81,7 +81,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
         return "busy";
     } catch (error) {
         // A preview's other checks then need not wait for the same hosts.
-        if (error instanceof MkeError && isPreview(run, olds))
+        if (isFailure(error) && isPreview(run, olds))
             for (const host of error.details.hostsOutOfReach ?? [])
                 run.unresponsiveHosts.markUnresponsive(host, startedAt);
         log.warn(

@@ -11,7 +11,7 @@ import { intersectAddresses } from "../model/addresses";
 import type { Drift } from "../model/drift";
 import { findStartProblems } from "../decide/host/next-start";
 import { findHostMember } from "../decide/etcd/host-member";
-import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { isFailure, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
@@ -63,7 +63,7 @@ export async function readReadyOutputs(
                 ? readOutputsViaOtherHelper(operation, run, deadline)
                 : readOutputsVia(operation, operation.cluster, deadline));
         } catch (error) {
-            if (!(error instanceof MkeError)) throw error;
+            if (!isFailure(error)) throw error;
             log.line(`${STAGE}: ${reasonOf(error)}`);
             if (deadline.remaining <= RETRY_INTERVAL_MS)
                 return { ...assumedReadyOutputs(operation), ...(reported && { reported }) };

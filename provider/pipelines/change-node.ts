@@ -14,7 +14,7 @@
  * - `repair`: the action that corrects the node's drift, such as "start" for a stopped k0s service.
  * - `isResumed`: an earlier run changed the node, and the node has not passed its health checks since.
  */
-import { RefusedError } from "../basics/errors";
+import { isFailure, REFUSAL } from "../basics/errors";
 import { findFailingProcesses } from "../decide/host/processes";
 import { isNodeWorking } from "../decide/repair/repair-plan";
 import { type UpdateStep, causesDisruption, hasChange } from "../decide/rollout/change-sequence";
@@ -241,7 +241,7 @@ async function returnToServiceIfRefused(operation: HostOperation, run: () => Pro
     try {
         await run();
     } catch (error) {
-        if (error instanceof RefusedError) await verifyAndReturnToService(operation);
+        if (isFailure(error, REFUSAL)) await verifyAndReturnToService(operation);
         throw error;
     }
 }

@@ -3,7 +3,7 @@
  * checks to predict failures, but must not change anything. Each check therefore declares what it needs. The dry run
  * skips the checks that it cannot run, and reports them as "not checked".
  */
-import { ConnectionError, ForwardingForbiddenError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { isFailure, MAY_PASS, type MkeError, NO_CONNECTION, reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/preview/findings";
 import type { NodeInputs } from "../model/inputs";
@@ -80,7 +80,7 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
         try {
             await pipeline(steps)(dryRunSubject, context);
         } catch (error) {
-            if (!(error instanceof MkeError)) throw error;
+            if (!isFailure(error)) throw error;
             if (isInconclusive(error)) {
                 unchecked.push(`${name} (${reasonOf(error)})`);
                 continue;
@@ -96,6 +96,6 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
 }
 
 function isInconclusive(error: MkeError): boolean {
-    if (error instanceof ForwardingForbiddenError) return false;
-    return error instanceof ConnectionError || error instanceof TimeoutError || error.retryable;
+    if (isFailure(error, "no-forwarding")) return false;
+    return isFailure(error, NO_CONNECTION, MAY_PASS, "lock");
 }

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
-import { MkeError, RefusedError, reasonOf } from "../basics/errors";
+import { isFailure, reasonOf, RefusedError } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { settleEffects } from "../effects";
 import { withRollbackLock } from "../lock/rollback-lock";
@@ -177,7 +177,7 @@ export async function revertIfClusterIsHarmed(
             ? revertHarmfulSettings(operation, update, error)
             : error;
     if (phase === "checkingCluster") return revertHarmfulSettings(operation, update, error);
-    if (trial === undefined || !(error instanceof MkeError) || !["changing", "verifying"].includes(phase)) return error;
+    if (trial === undefined || !isFailure(error) || !["changing", "verifying"].includes(phase)) return error;
     // A Node that is still drained keeps system pods from rolling out, whatever the settings.
     if (update.drain) return error;
     // Without the API, nothing can be checked or restarted.

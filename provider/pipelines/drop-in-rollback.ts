@@ -5,7 +5,7 @@
  */
 import type { CriStatus } from "../adapters/host/host-assets";
 import { bestEffort } from "../basics/best-effort";
-import { CommandError, ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
+import { CommandError, isFailure, NO_CONNECTION, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { isInOutage } from "../decide/settings/write-watch";
 import { settleEffects } from "../effects";
@@ -52,9 +52,9 @@ async function checkAfterFailure(operation: HostOperation, run: () => Promise<vo
         await run();
     } catch (error) {
         // The next run has the saved drop-ins too, and rejected writes must be repaired without delay.
-        const hasAccess = !(error instanceof ConnectionError || error instanceof LockError);
+        const hasAccess = !isFailure(error, NO_CONNECTION, "lock");
         const mayCheck = hasAccess && !isInOutage(operation.progress.writeWatch);
-        if (!mayCheck || !hasSavedDropIns(operation) || !(error instanceof MkeError)) throw error;
+        if (!mayCheck || !hasSavedDropIns(operation) || !isFailure(error)) throw error;
         const check = waitForContainerd(operation).then(() => checkOrRollBack(operation, { hasRestarted: true }));
         const failure = await bestEffort(check);
         throw failure === undefined ? error : error.withAddedAdvice(`Also, ${failure.what}. ${failure.outcome}`);

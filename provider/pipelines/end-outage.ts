@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatMessage } from "../basics/message";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
-import { messageOf, MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { isFailure, messageOf, type MkeError, reasonOf, REFUSAL, RefusedError } from "../basics/errors";
 import { isOutOfSpace } from "../basics/etcd-space";
 import type { ClusterConnection } from "../cluster/controller";
 import { adviseOnChanges } from "../decide/settings/write-outage";
@@ -72,8 +72,8 @@ export async function restoreIfFailing(
     const symptom = verdict.isUnreadable ? "failed to read Secrets" : "rejected writes";
     const what = `${host.nodeName} has ${symptom} since an interrupted change`;
     await undoChange(host, { point, isRestored, isFull, changedPeers }, cluster).catch((error: unknown) => {
-        if (error instanceof RefusedError) host.log.warn(formatMessage({ what, evidence: messageOf(error) }));
-        else if (error instanceof MkeError)
+        if (isFailure(error, REFUSAL)) host.log.warn(formatMessage({ what, evidence: messageOf(error) }));
+        else if (isFailure(error))
             host.log.warn(
                 formatMessage({
                     what: `${what}, and its rollback has failed`,

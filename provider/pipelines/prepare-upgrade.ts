@@ -10,7 +10,7 @@
  */
 import type { HostView } from "../adapters/host";
 import { settleAll } from "../basics/settle-all";
-import { MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { isFailure, reasonOf, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
 import type { UpgradePreparation } from "../decide/join/early-copy";
@@ -181,7 +181,7 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
     try {
         await run();
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         throw new RefusedError({
             ...error.details,
             host: target.address,
@@ -206,7 +206,7 @@ function runOnDependents(
     const queue = new Queue(PARALLEL_COPIES);
     const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
         pipeline<HostContext>(() => change && steps(change))(machine).catch((error: unknown) => {
-            if (!(error instanceof MkeError)) throw error;
+            if (!isFailure(error)) throw error;
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Log each refusal, because only the first one reaches the user as an error.
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");

@@ -4,7 +4,7 @@
  */
 import { adviceToPaste } from "../basics/message";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
-import { type Effect, LockError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { type Effect, isFailure, type MkeError, reasonOf } from "../basics/errors";
 import { selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
 import { isStillAwaited } from "../decide/workloads/rules";
@@ -43,7 +43,7 @@ interface StuckWorkload {
  */
 export async function putBackStuckPods(operation: Operation, error: MkeError): Promise<(Effect | string)[]> {
     const { handover, nodeName } = operation;
-    if (!(error instanceof TimeoutError) || handover?.kind !== "replacement" || !handover.isServing) return [];
+    if (!isFailure(error, "timeout") || handover?.kind !== "replacement" || !handover.isServing) return [];
     try {
         const { stuck, successors } = await findStuckWorkloads(operation);
         const movable = stuck.filter(({ misfit, isOnSuccessor }) => misfit === undefined && isOnSuccessor);
@@ -51,7 +51,7 @@ export async function putBackStuckPods(operation: Operation, error: MkeError): P
         const left = stuck.filter((one) => !movable.includes(one)).flatMap((one) => describeLeft(one, nodeName));
         return [...results.map((effect) => ({ effect })), ...left];
     } catch (failure) {
-        if (!(failure instanceof MkeError) || failure instanceof LockError) throw failure;
+        if (!isFailure(failure) || isFailure(failure, "lock")) throw failure;
         return [{ effect: `Evicted pods may still be down, until the next run puts them back: ${reasonOf(failure)}.` }];
     }
 }
@@ -147,7 +147,7 @@ const putBack = loggedStage(
         // This wait changes nothing, so after Ctrl-C or an error, the latest observation is reported.
         await waitUntil(serves, { deadline: Deadline.afterSeconds(SERVE_SECONDS), isReversible: true }).catch(
             (error: unknown) => {
-                if (!(error instanceof MkeError)) throw error;
+                if (!isFailure(error)) throw error;
             },
         );
 

@@ -12,7 +12,7 @@
  * Progress is recorded in the marker, so that an interrupted run can resume. Each `pipeline` returns a list of steps,
  * in which `false` and `undefined` are skipped. `step(f, x)` stands for the call `f(operation, x)`.
  */
-import { CommandError, ConnectionError, type MkeError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
+import { type Failure, isFailure, messageOf, type MkeError, NO_CONNECTION, reasonOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { formatMessage } from "../basics/message";
 import { omitUndefined } from "../basics/omit-undefined";
@@ -221,15 +221,15 @@ export async function rollBackIfWritesFail(
     cause: unknown,
 ): Promise<unknown> {
     const { writeWatch: watch } = operation.progress;
-    if (watch === undefined || watch.isRestored || watch.isRollbackTried || cause instanceof ConnectionError)
+    if (watch === undefined || watch.isRestored || watch.isRollbackTried || isFailure(cause, NO_CONNECTION))
         return cause;
     const verdict = await judgeWrites(operation, watch);
     if (verdict.result !== "outage") return cause;
     return rollBack(operation, plan ?? RESTART_ONLY_PLAN, outageError(operation, verdict), "recovering");
 }
 
-export function mayBeCausedBySettings(error: unknown): error is TimeoutError | CommandError {
-    return error instanceof TimeoutError || error instanceof CommandError;
+export function mayBeCausedBySettings(error: unknown): error is Failure<"timeout" | "command-failed"> {
+    return isFailure(error, "timeout", "command-failed");
 }
 
 /** For the rollback of another controller, whose own `diff` may have announced no restart. */

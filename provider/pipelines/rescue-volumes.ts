@@ -6,7 +6,7 @@
  */
 import { formatMessage } from "../basics/message";
 import { isCancelled } from "../basics/cancel-scope";
-import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { isFailure, reasonOf } from "../basics/errors";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
 import type { MoveRecord } from "../model/drains/volume-moves";
@@ -29,7 +29,7 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         // Outside the slot, because an ordered StatefulSet may first need the volume on another broken node.
         for (const record of records) await awaitPods(operation, record);
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         await operation.heldLock.assertHeld();
         await settleEffects(operation, "rescue-failed");
         if (policy.protection === "none" && !isCancelled()) {
@@ -76,7 +76,7 @@ async function moveAll(operation: HostOperation, node: NodeObject, conditions: D
 /** The pod did not serve before, and cannot return to the broken node, so its volume stays on the target in any case. */
 async function awaitPods(operation: HostOperation, move: MoveRecord): Promise<void> {
     await awaitMovedPods(operation, move).catch((error: unknown) => {
-        if (!(error instanceof TimeoutError)) throw error;
+        if (!isFailure(error, "timeout")) throw error;
         operation.log.warn(
             formatMessage({
                 what: `the data is on ${move.target}, but its pod has not started`,

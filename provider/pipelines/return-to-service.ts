@@ -3,7 +3,7 @@
  * failed drain or removal, and when a node with an interrupted change is adopted or that change is reverted.
  */
 import { formatMessage } from "../basics/message";
-import { MkeError, reasonOf } from "../basics/errors";
+import { isFailure, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/health/readiness";
 import { settleEffects } from "../effects";
 import { UNCORDON_STAGE } from "../effects/cordon";
@@ -48,7 +48,7 @@ export async function returnToServiceOnError(
     outOfService: OutOfServiceState,
     hookEnd?: Promise<void>,
 ): Promise<unknown> {
-    if (!(error instanceof MkeError)) return error;
+    if (!isFailure(error)) return error;
     const { cluster, heldLock, nodeName, log } = operation;
     // The lock can be lost while the hook runs.
     const waitForHook = async (): Promise<void> => hookEnd?.then(() => heldLock.assertHeld());

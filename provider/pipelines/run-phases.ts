@@ -1,6 +1,6 @@
 /** Runs the phases of a change to a running node. The phase in which a failure occurs determines what is undone. */
 import { bestEffort } from "../basics/best-effort";
-import { MkeError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import { runAfterStart } from "../stages/hooks";
 import { cordonNode } from "../stages/node/drain-node";
 import type { HostOperation } from "../stages/operation";
@@ -56,7 +56,7 @@ export async function runChangePhases(
             // The node may still be serving, for example with its old settings, so undo `hooks.beforeStop`.
             if (phase === "changing" && stopsK0s) await bestEffort(runAfterStart(operation));
             // Cordon the Node again if its system pods fail, so that no further pods are scheduled on it.
-            if (phase === "verifying" && uncordons && error instanceof MkeError && error.topic === "system-pods")
+            if (phase === "verifying" && uncordons && isFailure(error) && error.topic === "system-pods")
                 await bestEffort(operation.heldLock.assertHeld().then(() => cordonNode(operation)));
             return { phase, error };
         }

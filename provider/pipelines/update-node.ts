@@ -6,7 +6,7 @@
  * update-phases.ts has the steps of each phase, and run-phases.ts runs them.
  */
 import { bestEffort } from "../basics/best-effort";
-import { MkeError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import { causesDisruption, withoutRepairs } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { acceptNodeAdvice } from "../model/waivers";
@@ -87,7 +87,7 @@ function withResumeAdvice(
     { needsTurn, blockingWork: work }: CheckedUpdate,
     cause: unknown,
 ): unknown {
-    if (!needsTurn || !(cause instanceof MkeError)) return cause;
+    if (!needsTurn || !isFailure(cause)) return cause;
     const { nodeName } = operation;
     const resumeAdvice = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
     let error = cause;

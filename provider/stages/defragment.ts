@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { EtcdWithMaintenance } from "../adapters/etcd";
 import { Deadline } from "../basics/deadline";
-import { ApiError, MkeError, RefusedError } from "../basics/errors";
+import { ApiError, isFailure, RefusedError } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import type { Log } from "../basics/log";
 import { bestEffort } from "../basics/best-effort";
@@ -126,7 +126,7 @@ async function clearAlarm({ memberClients }: DefragRequest): Promise<void> {
         for (const { etcd } of memberClients)
             await etcd.compareAndSwap("defragmented", new Date().toISOString(), await etcd.getValue("defragmented"));
     } catch (cause) {
-        if (!(cause instanceof MkeError && isOutOfSpace(cause.message))) throw cause;
+        if (!(isFailure(cause) && isOutOfSpace(cause.message))) throw cause;
         const what = "the database is still over its quota, so the NOSPACE alarm is back";
         throw new ApiError({ stage: DEFRAG_STAGE, what, advice: RAISE_QUOTA_ADVICE, cause });
     }

@@ -11,7 +11,7 @@ import { COMMAND_LOCK_PATH, type CommandResult, type Host } from "../adapters/ho
 import { beginChange } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { type Advice, adviceText, CommandError, nothingChangedNote, TimeoutError } from "../basics/errors";
+import { type Advice, adviceText, CommandError, isFailure, nothingChangedNote } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/options/secrets";
@@ -147,7 +147,7 @@ async function runHook(context: HookContext, hook: Hook, deadline: Deadline): Pr
     try {
         return await runCommands(context, storedCommands, errorContext, deadline);
     } catch (error) {
-        if (!(error instanceof CommandError) || currentCommands === undefined) throw error;
+        if (!isFailure(error, "command-failed") || currentCommands === undefined) throw error;
         if (isDeepStrictEqual(currentCommands, storedCommands)) throw error.withAddedAdvice(COMPONENT_ADVICE);
         context.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
         const retryDeadline = Deadline.afterSeconds(context.inputs.timeouts.hook, "timeouts.hook");
@@ -186,7 +186,7 @@ export async function runCommands(
         const { exitCode, output } = await unlessInterrupted(`${target.address} ${name}`, () =>
             runExclusively(target, command, { stage, deadline }),
         ).catch((error: unknown) => {
-            if (!(error instanceof TimeoutError)) throw error;
+            if (!isFailure(error, "timeout")) throw error;
             throw new CommandError({ ...errorDetails, what: `${name} did not finish within \`${timeoutInput}\`` });
         });
         const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);

@@ -18,7 +18,7 @@ import { ownershipMarkerOf } from "../decide/identity/identity";
 import { wasDisabledBeforeRemoval } from "../decide/removal/finish-removal";
 import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
-import { OtherMachineError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import { environmentHash } from "../model/options/environment";
 import type { AppliedInputs, HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
@@ -145,7 +145,7 @@ export async function writeHostMarker(
         await operation.target.writeMarker(buildMarker(operation, record), deadline);
     } catch (error) {
         // The address now leads to a different machine, so nothing was written.
-        if (error instanceof OtherMachineError) progress.hostChanged = wasChanged;
+        if (isFailure(error, "other-machine")) progress.hostChanged = wasChanged;
         throw error;
     }
     progress.marker.operation = record;

@@ -7,10 +7,10 @@
  * The call creates the deadline (here 60 seconds), passes it to the body, and logs the step's progress and outcome.
  */
 import { fitSummary } from "../basics/message";
-import { KubeError } from "../adapters/kube/errors";
+import { responseOf } from "../adapters/kube/errors";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { MkeError, reasonOf } from "../basics/errors";
+import { API_UNAVAILABLE, isFailure, reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { LogLevel } from "../basics/log-levels";
 import { withProgressLog } from "../basics/progress";
@@ -178,7 +178,7 @@ export async function retryTransientApiErrors<T>(
     const poll = async (): Promise<PollResult<PromiseSettledResult<T>>> => {
         const [result] = await Promise.allSettled([attempt()]);
         const error: unknown = result.status === "rejected" ? result.reason : undefined;
-        const isTransient = error instanceof KubeError && error.retryable && !deadline.expired;
+        const isTransient = responseOf(error) !== undefined && isFailure(error, API_UNAVAILABLE) && !deadline.expired;
         return isTransient ? { pendingReason: reasonOf(error) } : { done: result };
     };
     const result = await waitFor({ stage: name, deadline, poll, waitsInCalls: true });
@@ -216,7 +216,7 @@ async function runWithLogging<Result extends StageResult>(
         }
         return result;
     } catch (error) {
-        const followsFailure = error instanceof MkeError && error.details.followsFailure === true;
+        const followsFailure = isFailure(error) && error.details.followsFailure === true;
         log.line(`${name} … failed after ${elapsed()}`, followsFailure ? "debug" : "quiet");
         throw error;
     }

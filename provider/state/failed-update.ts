@@ -4,7 +4,7 @@
  * state" to the error: outputs that Pulumi stores despite the failure.
  */
 import { isDeepStrictEqual } from "node:util";
-import { MkeError } from "../basics/errors";
+import { isFailure } from "../basics/errors";
 import { NODE_FIELDS } from "../inputs/schema";
 import { driftOf, type FixedDriftKind, hasDrift } from "../model/drift";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
@@ -33,7 +33,7 @@ export interface FailedUpdate {
  * is not one of this provider's own errors (`MkeError`), or if the state already has the entry.
  */
 export function withDriftInPartialState(error: unknown, { id, newInputs, outs, drift }: FailedUpdate): unknown {
-    if (!(error instanceof MkeError) || hasDrift(outs.drift, drift)) return error;
+    if (!isFailure(error) || hasDrift(outs.drift, drift)) return error;
     // Pulumi reads partial state from an error's `id`, `properties` and `reasons`. `InitFailure` builds those fields.
     const failure = new InitFailure({
         id,

@@ -4,7 +4,7 @@
  * 29).
  */
 import type * as pulumi from "@pulumi/pulumi";
-import { messageOf, RefusedError } from "../../provider/basics/errors";
+import { isFailure, messageOf, REFUSAL } from "../../provider/basics/errors";
 import { DESTROY_CLUSTER_ADVICE } from "../../provider/model/refusals";
 import type { ClusterArgs } from "../connection-args";
 import { buildOwnerId } from "../owner";
@@ -50,7 +50,7 @@ export function confirmOtherControllers(
             const reason = `\`hosts\` is empty, and the cluster has not confirmed that enough controllers stay: ${messageOf(error)}`;
             refuseUpdate(
                 name,
-                error instanceof RefusedError && error.topic === "still-declared" ? error.message : reason,
+                isFailure(error, REFUSAL) && error.topic === "still-declared" ? error.message : reason,
                 component,
             );
         }

@@ -38,6 +38,11 @@ export class KubeError extends ApiError {
     }
 }
 
+/** The API server's response, for a caller that examines the server itself. Undefined if `error` is not a response. */
+export function responseOf(error: unknown): Pick<KubeError, "code" | "reason"> | undefined {
+    return error instanceof KubeError ? error : undefined;
+}
+
 export function errorFromResponse(
     host: string,
     { method, path }: Pick<HttpRequest, "method" | "path">,

@@ -8,7 +8,7 @@
  */
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
-import { HostChangedError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { selectNodeLocalBalancer } from "../../decide/host/architecture";
 import {
     type BootstrapDecision,
@@ -44,7 +44,7 @@ export async function bootstrapIfTicketMatches(
 ): Promise<KnownNode | undefined> {
     return attemptBootstrap(ticket, node, prefetch).catch((error: unknown) => {
         // If the host changed after it was probed, nothing has been installed yet, so plan once more.
-        if (!(error instanceof HostChangedError)) throw error;
+        if (!isFailure(error, "host-changed")) throw error;
         return attemptBootstrap(ticket, node, prefetch);
     });
 }

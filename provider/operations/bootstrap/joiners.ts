@@ -3,7 +3,7 @@
  * and w1. An unsuitable host then fails the run before the cluster exists. These checks change nothing.
  */
 import { Deadline } from "../../basics/deadline";
-import { MkeError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import type { BootstrapPlan } from "../../decide/join/bootstrap";
 import { isUnclaimed } from "../../decide/identity/unclaimed-host";
@@ -112,7 +112,7 @@ async function checkJoinerPorts(firstController: PlannedNode, joiners: readonly 
         const blockedPaths = await describeClosedPaths(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch(
             (error: unknown) => {
                 // Ignore a host that has become unreachable. Its join repeats this check.
-                if (error instanceof MkeError) return [];
+                if (isFailure(error)) return [];
                 throw error;
             },
         );

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { MkeError, RefusedError } from "../../basics/errors";
+import { isFailure, RefusedError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
 import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/join/bootstrap";
@@ -55,7 +55,7 @@ export async function create(
         .catch(async (error: unknown) => {
             if (error instanceof InitFailure) await recordAsStored(run, inputs, readNodeOutputs(error.properties));
             // If this create is the second half of a delete-before-replace, tell the user that the old node is gone.
-            throw error instanceof MkeError && run.replacementTurns.hasRemoved(checkedInputs)
+            throw isFailure(error) && run.replacementTurns.hasRemoved(checkedInputs)
                 ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
                 : error;
         });

@@ -7,7 +7,7 @@
  */
 import { adviceToPaste } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
-import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { ConnectionError, isFailure, type MkeError, NO_CONNECTION, reasonOf, UNREACHABLE } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { isErased } from "../../decide/identity/unclaimed-host";
 import { isInterruptedClusterDestroy, planAfterClusterDestroy } from "../../decide/removal/last-controller";
@@ -93,7 +93,7 @@ async function resetIfOwned({ inputs, state }: NodeWithState, target: HostView, 
 
 function probeIfReachable(target: HostView, node: ManagedNode): Promise<HostFacts | undefined> {
     return probeTarget(target, node).catch((error: unknown) => {
-        if (error instanceof ConnectionError) return undefined;
+        if (isFailure(error, NO_CONNECTION)) return undefined;
         throw error;
     });
 }
@@ -114,9 +114,9 @@ function probeWithShortTimeout(target: HostView, node: ManagedNode): Promise<Hos
     const probeStartedAt = performance.now();
     return probeTarget(target, node, seconds).catch((error: unknown) => {
         // A timeout after the login means a slow host, not a dead one.
-        if (error instanceof TimeoutError) return probeIfReachable(target, node);
-        if (!(error instanceof ConnectionError)) throw error;
-        if (error.retryable) run.unresponsiveHosts.markUnresponsive(inputs.host, probeStartedAt);
+        if (isFailure(error, "timeout")) return probeIfReachable(target, node);
+        if (!isFailure(error, NO_CONNECTION)) throw error;
+        if (isFailure(error, UNREACHABLE)) run.unresponsiveHosts.markUnresponsive(inputs.host, probeStartedAt);
         return undefined;
     });
 }
@@ -146,10 +146,7 @@ function logSkippedReset(inputs: NodeInputs, reason: string): void {
  * Adds `pulumi state delete` instructions to the error of a delete that reached no controller. The delete still fails,
  * because a network outage is indistinguishable from a destroyed cluster.
  */
-export function withStateDeleteAdvice(
-    error: ConnectionError,
-    { owner, role, clusterId = "" }: NodeOutputs,
-): ConnectionError {
+export function withStateDeleteAdvice(error: MkeError, { owner, role, clusterId = "" }: NodeOutputs): MkeError {
     // The script walks the state backwards, because dependents come later in it and must be deleted first. It uses
     // Node.js, which every user of this package has.
     const script =
@@ -167,5 +164,5 @@ export function withStateDeleteAdvice(
             `pulumi stack export | node -e ${shellQuoteIfNeeded(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,
         ),
     ];
-    return new ConnectionError({ ...error.details, advice, retryable: error.retryable });
+    return error.withDetails({ advice });
 }

@@ -9,7 +9,15 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
-import { adviceText, ConnectionError, findHardenedHostError, MkeError, RefusedError } from "../../basics/errors";
+import {
+    adviceText,
+    findHardenedHostError,
+    isFailure,
+    type MkeError,
+    REFUSAL,
+    RefusedError,
+    UNREACHABLE,
+} from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { withNextStep } from "../../basics/next-step";
 import { inRetryScope } from "../../basics/retry-scope";
@@ -92,7 +100,7 @@ export async function runDelete(run: Run, state: NodeOutputs, { isEarly = false 
     const remove = (): Promise<void> => inRetryScope(retryScopeOf(node, "remove"), () => reconcileDelete(node));
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", remove)).catch((error: unknown) => {
-        throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
+        throw isFailure(error) ? withAdviceOnFailure(error, node) : error;
     });
     run.drainMemoryOf(state.clusterId ?? "").softTaints.delete(state.nodeName);
     run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
@@ -102,7 +110,7 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
     const mayHang = run.program.findDeleteBeforeReplace(state) !== undefined && !run.isCancelled;
     // `hostChanged`: the delete may have written to the host. `hasStartedChanges`: the delete has started to apply its
     // plan, and may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
-    const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !(error instanceof RefusedError));
+    const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !isFailure(error, REFUSAL));
     const advice: string[] = [];
     // These qualify the error's own advice, so they follow it directly.
     const advisesLongerTimeout = error.details.timeoutsToRaise?.some((input) => input.startsWith("timeouts.")) === true;
@@ -117,8 +125,7 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
 }
 
 function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover): unknown {
-    if (partialDestroy === undefined || !(error instanceof MkeError) || error.details.topic !== "workloads")
-        return error;
+    if (partialDestroy === undefined || !isFailure(error) || error.details.topic !== "workloads") return error;
     return error.withAddedAdvice(
         `The stored \`drain\` settings apply because the cluster stays: ${partialDestroy.evidence}.`,
     );
@@ -134,7 +141,7 @@ async function reconcileDelete(node: NodeToDelete): Promise<void> {
         if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
         // `deleteTask` sets `blockingMemberIds` with every plan. A plan exists only if the cluster was reachable.
         const hasPlanned = node.blockingMemberIds !== undefined;
-        const isClusterUnreachable = !hasPlanned && error instanceof ConnectionError && error.retryable;
+        const isClusterUnreachable = !hasPlanned && isFailure(error, UNREACHABLE);
         throw isClusterUnreachable ? withStateDeleteAdvice(error, node.state) : error;
     }
 }

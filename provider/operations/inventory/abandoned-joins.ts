@@ -5,7 +5,7 @@
 import { formatMessage } from "../../basics/message";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
-import { reasonOf, RefusedError } from "../../basics/errors";
+import { isFailure, reasonOf, REFUSAL } from "../../basics/errors";
 import { readCachedCluster } from "../../cluster/snapshot-cache";
 import {
     blocksControllerChanges,
@@ -57,7 +57,7 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
         const failure = await removeAll(run, joins, inputs, { retries: action === "remove" });
         if (failure === undefined) return;
         const { error } = failure;
-        const isResolvable = error instanceof RefusedError && RESOLVABLE_TOPICS.includes(error.topic);
+        const isResolvable = isFailure(error, REFUSAL) && RESOLVABLE_TOPICS.includes(error.topic);
         if (erasesHealthyNode || (changesVoters && !isResolvable)) throw error;
     };
     return { retryReason: "others-first", beforeRetry: () => run.inFlight.untracked(node, settle) };
@@ -68,7 +68,7 @@ export async function retryAbandonedJoins(run: Run): Promise<void> {
     for (const joins of await listKnownJoins(run)) {
         const { failure } = joins;
         if (failure === undefined) continue;
-        const remaining = await removeAll(run, joins, failure.via, { retries: failure.error instanceof RefusedError });
+        const remaining = await removeAll(run, joins, failure.via, { retries: isFailure(failure.error, REFUSAL) });
         if (remaining !== undefined) throw remaining.error;
     }
 }
@@ -117,12 +117,12 @@ function removeAll(
                     await removeAbandonedJoin(run, joins, join, via);
                     joins.forget(join);
                 } catch (error) {
-                    const evidence = error instanceof RefusedError ? error.diagnosis.evidence : undefined;
+                    const evidence = isFailure(error, REFUSAL) ? error.diagnosis.evidence : undefined;
                     logOf(via).line(
                         formatMessage({ what: `${join.nodeName} stays for now: ${reasonOf(error)}`, evidence }),
                     );
                     joins.failure ??= { error, via };
-                    if (!(error instanceof RefusedError)) return joins.failure;
+                    if (!isFailure(error, REFUSAL)) return joins.failure;
                 }
             }
             isWorthTrying = joins.failure !== undefined && joins.all.length < length;

@@ -1,6 +1,6 @@
 /** Removes one abandoned join, as Pulumi's delete would have if the node had been stored (safety.md 41). */
 import { bestEffort } from "../../basics/best-effort";
-import { MkeError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { withNextStep } from "../../basics/next-step";
 import {
     decideAbandonedRemoval,
@@ -54,7 +54,7 @@ export async function removeAbandonedJoin(
         const node = newNode(run, inputs, state);
         await run.inFlight.track(node, "remove", () => reconcile(node, removalTask(node, joins, join)));
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         const reason = `This is ${describeUnstoredJoin(join)}. The program does not declare it, so it must leave.`;
         throw withNextStep(error).withAddedAdvice(reason).withAddedAdvice(redeclareAdvice(join));
     }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { InputError, MkeError } from "../../basics/errors";
+import { isFailure, MAY_PASS } from "../../basics/errors";
 import { withoutWaiting } from "../../basics/retry-scope";
 import { isBriefOutage, LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
@@ -52,7 +52,7 @@ export async function connectOrRequestRetry<T>(
         // The rollback of a change that has caused an outage must not wait for the end of that outage.
         return await (purpose === "read" ? open() : withoutWaiting(() => openAfterWriteOutage(node, open)));
     } catch (error) {
-        if (!(error instanceof MkeError) || error instanceof InputError || error.topic === "k0s-settings") throw error;
+        if (!isFailure(error) || isFailure(error, "invalid-input") || error.topic === "k0s-settings") throw error;
         // While a cluster grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd
         // voter. So retry if this Pulumi run has planned the join of another controller. Each planned join registers
         // ("claims") its machine in `run.inFlight`.
@@ -79,7 +79,7 @@ export async function connectOrRequestRetry<T>(
         // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
         // with the program's current credentials if they differ.
         const mayHaveStaleCredentials =
-            purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
+            purpose === "change" && !isFailure(error, MAY_PASS, "lock") && !(error instanceof LoneControllerError);
         if (
             mayHaveStaleCredentials &&
             !isDeepStrictEqual(candidates, listHelperCandidates({ ...node, usesCurrentCredentials: true }, clusterId))

@@ -11,7 +11,7 @@ import { listCertifiedNames, readFormerAddresses } from "../../adapters/k0s/form
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import { ConnectionError, isFailure, type MkeError, NO_ACCESS, reasonOf, RefusedError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
 import { withHeartbeatOf } from "../../cluster/heartbeats";
 import { readCachedCluster } from "../../cluster/snapshot-cache";
@@ -45,7 +45,7 @@ import { detectReplacedMachines, withWorkerApiServers } from "./probe-other-host
 import { withRepairObstacles } from "./repair-obstacles";
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
-import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
+import { shortTimeoutSeconds, PROBE_STAGE } from "./target";
 import { mayNeedOtherNodes } from "../../decide/dead-nodes/wiped-nodes";
 import { withWipedNodes } from "./wiped-nodes";
 import { withWorkerGroup } from "./worker-group";
@@ -113,7 +113,7 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
     // a change.
     const probe = (): Promise<ProbeResult> =>
         probeHost(session, shortTimeoutSeconds(inputs)).catch((error: unknown) => {
-            if (error instanceof TimeoutError) return { failure: new ConnectionError(error.details) };
+            if (isFailure(error, "timeout")) return { failure: new ConnectionError(error.details) };
             throw error;
         });
     const situation = await gatherSituation(session, action, pendingCluster, probe, pendingEtcdQuery);
@@ -228,7 +228,7 @@ async function gatherSituation(
     // mean that a new machine has the address.
     const acceptsNewHostKey =
         "failure" in firstProbe &&
-        !isUnreachable(firstProbe.failure) &&
+        isFailure(firstProbe.failure, "host-key") &&
         (await shouldAcceptNewHostKey(session, action, cluster));
     if (acceptsNewHostKey) {
         session.log.line("the SSH host key has changed: treating the host as a different machine");
@@ -279,16 +279,16 @@ async function shouldAcceptNewHostKey(
  * The facts for a host that could not be probed. Throws if the node's name is unknown, because nothing can be planned
  * without it.
  */
-function situationWithoutHost({ inputs, state }: Session, failure: ConnectionError, cluster: ClusterFacts): Situation {
+function situationWithoutHost({ inputs, state }: Session, failure: MkeError, cluster: ClusterFacts): Situation {
     const nodeName = state.nodeName ?? inputs.nodeName;
     // Not retryable: a retry only switches to another controller, which would not make this host respond.
     if (nodeName === undefined)
-        throw isUnreachable(failure) ? new ConnectionError({ ...failure.details, retryable: false }) : failure;
+        throw isFailure(failure, "host-key") ? failure : new ConnectionError({ ...failure.details, retryable: false });
     return {
         host: undefined,
         unreachableReason: reasonOf(failure),
-        hasHostKeyMismatch: !isUnreachable(failure),
-        loginRejected: isUnreachable(failure) && !failure.retryable,
+        hasHostKeyMismatch: isFailure(failure, "host-key"),
+        loginRejected: isFailure(failure, NO_ACCESS),
         cluster,
         nodeName,
         peerAddress: state.peerAddress ?? nodeIps(inputs)[0] ?? inputs.host,

@@ -1,6 +1,6 @@
 /** Opens the hosts of nodes other than the operation's own. */
 import type { HostView } from "../../adapters/host";
-import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { isFailure, reasonOf, RefusedError } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../decide/host/names";
 import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/join/early-copy";
@@ -36,7 +36,7 @@ export async function tryConnectAndProbe(
     if (risksLeakingCredentials(inputs))
         return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };
     return openOtherHost({ inputs, state: {} }, expected, seconds).catch((error: unknown) => {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         return { skipped: reasonOf(error) };
     });
 }

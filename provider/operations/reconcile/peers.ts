@@ -1,5 +1,5 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
-import { TimeoutError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
@@ -57,7 +57,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
             const worker = findDependentInputs(run, inputs, owner);
             if (worker === undefined || risksLeakingCredentials(worker)) return false;
             const outcome = await openOtherHost({ inputs: worker, state: {} }, {}).catch((error: unknown) => error);
-            return isConnectionLost(outcome) || outcome instanceof TimeoutError;
+            return isConnectionLost(outcome) || isFailure(outcome, "timeout");
         },
     };
 }

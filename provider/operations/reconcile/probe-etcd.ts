@@ -3,7 +3,7 @@ import type { Etcd } from "../../adapters/etcd";
 import { connectEtcd, ETCD_SERVER } from "../../adapters/etcd/client";
 import type { HostView } from "../../adapters/host";
 import { Deadline } from "../../basics/deadline";
-import { ConnectionError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
 import { isActiveOrActivating } from "../../decide/identity/scenario";
@@ -65,6 +65,6 @@ export async function isEtcdPortClosed(target: HostView): Promise<boolean> {
         (await target.connect(ETCD_SERVER.host, ETCD_SERVER.port, Deadline.after(TIMEOUT_MS))).destroy();
         return false;
     } catch (error) {
-        return error instanceof ConnectionError && error.refused;
+        return isFailure(error, "port-closed");
     }
 }

@@ -4,7 +4,7 @@
  * or Kubernetes shows that the node is dead.
  */
 import { Deadline } from "../../basics/deadline";
-import { ConnectionError, TimeoutError } from "../../basics/errors";
+import { isFailure, type MkeError, NO_CONNECTION, UNREACHABLE } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
 import { failFastIfHostLost } from "../../cluster/lost-hosts";
@@ -16,7 +16,7 @@ import type { Action } from "../../run/in-flight";
 import type { Session } from "./session";
 import { PROBE_STAGE } from "./target";
 
-export type ProbeResult = { readonly host: HostFacts } | { readonly failure: ConnectionError };
+export type ProbeResult = { readonly host: HostFacts } | { readonly failure: MkeError };
 
 /** The wait for a dead host is `connection.perDialTimeout` (one SSH connection attempt), clamped to this range. */
 const DEAD_WAIT_SECONDS = { min: 15, max: 30 };
@@ -39,7 +39,7 @@ export async function probeHost(
         const timeoutName = seconds === inputs.timeouts.connect ? "timeouts.connect" : timeoutInput;
         return { host: await withProgressLog(log, PROBE_STAGE, Deadline.afterSeconds(seconds, timeoutName), probe) };
     } catch (error) {
-        if (error instanceof ConnectionError) return { failure: error };
+        if (isFailure(error, NO_CONNECTION)) return { failure: error };
         throw error;
     }
 }
@@ -93,11 +93,11 @@ async function probeUntilConfirmedDead(
     for (;;) {
         const probeStartedAt = performance.now();
         const result = await probeHost(session, seconds).catch((error: unknown) => {
-            if (error instanceof TimeoutError) return undefined;
+            if (isFailure(error, "timeout")) return undefined;
             throw error;
         });
         // Leave the loop if the host responded, or if waiting cannot fix the failure.
-        if (result === undefined || "host" in result || !result.failure.retryable) {
+        if (result === undefined || "host" in result || !isFailure(result.failure, UNREACHABLE)) {
             unresponsiveHosts.markResponsive(host);
             // `result` is undefined after a `TimeoutError`: the login succeeded, but reading the host's state took too
             // long. The host is slow rather than dead, so it gets the rest of `timeouts.connect`.

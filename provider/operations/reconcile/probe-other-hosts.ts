@@ -1,7 +1,7 @@
 /** Probes the hosts of other nodes, for facts that a controller's operation cannot get from the cluster. */
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
-import type { MkeError } from "../../basics/errors";
+import { isFailure, MAY_PASS, type MkeError } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { bestEffort } from "../../basics/best-effort";
 import { Queue } from "../../basics/queue";
@@ -103,7 +103,7 @@ export async function withWorkerApiServers(
         const state = run.outputs.findStoredWorker(clusterId, node);
         if (state === undefined || !(node.ready || hasHeartbeat(node, cluster))) return;
         const onFailure = (error: MkeError): void => {
-            if (!error.retryable) notAwaited.add(node.name);
+            if (!isFailure(error, MAY_PASS, "lock")) notAwaited.add(node.name);
         };
         const server = await queue.run(() =>
             bestEffort(readWorkerApiServer(run, state, deadline.within(WORKER_PROBE_LIMITS.perHostMs)), onFailure),

@@ -5,14 +5,14 @@
  * same run removes c1. The operation on w1 then starts a new round through c2.
  */
 import {
-    ApiError,
-    ConnectionError,
-    HostChangedError,
+    API_UNAVAILABLE,
+    isFailure,
     isTransient,
-    LockError,
-    MkeError,
+    MAY_PASS,
+    type MkeError,
     reasonOf,
     RefusedError,
+    UNREACHABLE,
 } from "../../basics/errors";
 import { OutageWait } from "../../basics/retry";
 import { type RetryScope } from "../../basics/retry-scope";
@@ -152,13 +152,13 @@ export function toRetryOrThrow(
     isHelperRemoved: boolean,
 ): RetryRequest {
     if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", ownAddress: error.helper, error };
-    if (error instanceof HostChangedError) return { retryReason: "host-changed", error };
+    if (isFailure(error, "host-changed")) return { retryReason: "host-changed", error };
     if (isRemoving === true && isResumable !== true && isTransient(error)) return { retryReason: "outage", error };
-    if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
+    if (!isFailure(error, MAY_PASS)) throw error;
     if (hasStartedChanges && !(isResumable === true && isConnectionLost(error))) throw error;
     return { retryReason: isHelperRemoved ? "helper-removed" : "helper-lost", error };
 }
 
 export function isConnectionLost(error: unknown): boolean {
-    return (error instanceof ConnectionError || error instanceof ApiError) && error.retryable;
+    return isFailure(error, UNREACHABLE, API_UNAVAILABLE);
 }

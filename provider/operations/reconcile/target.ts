@@ -4,7 +4,6 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { rowLog } from "../../basics/diagnostics";
-import { ConnectionError, HostKeyError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import { withProgressLog } from "../../basics/progress";
 import { withHostPaths } from "../../decide/host/layout";
@@ -68,9 +67,4 @@ export function hostContextOf(target: HostView, inputs: NodeInputs, hostFacts: H
 
 export function logOf(inputs: NodeInputs): Log {
     return rowLog(diagnosticRowOf(inputs), "status");
-}
-
-/** An SSH host key mismatch does not count as unreachable, because some machine did respond (safety.md 4). */
-export function isUnreachable(error: unknown): error is ConnectionError {
-    return error instanceof ConnectionError && !(error instanceof HostKeyError);
 }

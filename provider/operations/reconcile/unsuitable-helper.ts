@@ -1,5 +1,6 @@
 /** The helper is chosen before any fact is known. The facts can show that a join or an update needs another one. */
-import { ApiError } from "../../basics/errors";
+import { responseOf } from "../../adapters/kube/errors";
+import { isFailure } from "../../basics/errors";
 import { needsOlderHelper } from "../../decide/upgrade/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../decide/upgrade/controller-versions";
 import { departingControllers } from "../../decide/removal/departing-nodes";
@@ -43,7 +44,7 @@ function hasUnfinishedJoin({ outputs }: Session["run"], clusterId: string, addre
 export function avoidRejectingHelper({ node, run, cluster }: Session, error: unknown): RetryRequest | undefined {
     const { address } = cluster.helperController;
     const { hosts = [], error: firstError } = node.rejections ?? {};
-    const isRejection = error instanceof ApiError && error.code === FORBIDDEN && error.details.host === address;
+    const isRejection = isFailure(error) && responseOf(error)?.code === FORBIDDEN && error.details.host === address;
     if (!isRejection || node.progress.hasStartedChanges || hosts.includes(address)) return undefined;
     const advice = `${address} has not finished its join, and its settings may reject writes. Declare that host again, with corrected \`k0sConfig\`, \`installFlags\` or \`environment\`, and run \`pulumi up\`. It can be replaced afterwards.`;
     const isJoining = hasUnfinishedJoin(run, cluster.helperControllerFacts.clusterId, address);

@@ -3,7 +3,7 @@ import type { Run } from "../../run/run";
 import { isBehind } from "../../state/worker-settings";
 import { deferredError, requireNoDeferredCutOff } from "./follow-controllers";
 import { redirectWorker } from "./rolling-update";
-import { MkeError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { recoveryCommand } from "../../model/program/preview-mode";
 import type { NodeOutputs } from "../../state/outputs";
 
@@ -37,6 +37,6 @@ async function restart(run: Run, worker: NodeOutputs): Promise<boolean> {
     run.outputs.announced.set(worker.token, "restart");
     return redirectWorker(run, worker).catch((error: unknown) => {
         const advice = `${worker.nodeName} has yet to load the controllers' settings: run ${recoveryCommand(worker)}.`;
-        throw error instanceof MkeError ? error.withAddedAdvice(advice) : error;
+        throw isFailure(error) ? error.withAddedAdvice(advice) : error;
     });
 }

@@ -3,7 +3,7 @@
  * c2's open turn blocks c1, but Pulumi updates c2 only after c1. So c1 runs c2's health checks, and proceeds if they pass
  * (safety.md 36). The turn stays on record for c2's own update.
  */
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import { refuse } from "../../decide/plans/refusal";
 import { isExpectedNode } from "../../decide/identity/identity";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
@@ -41,7 +41,7 @@ export async function hasRecovered(request: UpdateRequest, other: RecordedNode):
             },
         );
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         logOf(node.inputs).line(`${other.nodeName} has not recovered from its restart: ${reasonOf(error)}`, "quiet");
         return false;
     }

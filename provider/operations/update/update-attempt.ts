@@ -6,7 +6,7 @@
  * (rolling-update.ts) waits in that queue for w1's "turn", then tries again with `attempt.hasTurn` set.
  */
 import { formatMessage } from "../../basics/message";
-import { ConnectionError, reasonOf } from "../../basics/errors";
+import { isFailure, type MkeError, reasonOf, UNREACHABLE } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { previousSettingsIfChanged } from "../../decide/tasks/changes";
 import { expandControllers } from "../../inputs/controllers";
@@ -179,10 +179,10 @@ export function changesOnlyStateInputs(olds: NodeOutputs, news: NodeInputs): boo
  */
 export function catchStillUnreachable<T>(
     { status }: NodeOutputs,
-    fallback: (error: ConnectionError) => T,
+    fallback: (error: MkeError) => T,
 ): (error: unknown) => T {
     return (error) => {
-        if (error instanceof ConnectionError && error.retryable && status === "unreachable") return fallback(error);
+        if (isFailure(error, UNREACHABLE) && status === "unreachable") return fallback(error);
         throw error;
     };
 }

@@ -1,5 +1,5 @@
 import { formatMessage } from "../../basics/message";
-import { RefusedError } from "../../basics/errors";
+import { isFailure, REFUSAL } from "../../basics/errors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { minorsBehind } from "../../model/versions/k0s-version";
@@ -61,7 +61,7 @@ async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[
         try {
             await runDelete(run, old, { isEarly: true });
         } catch (error) {
-            if (!(error instanceof RefusedError)) throw error;
+            if (!isFailure(error, REFUSAL)) throw error;
             log.warn(
                 formatMessage({
                     what: `${old.host} cannot be removed before the workers`,

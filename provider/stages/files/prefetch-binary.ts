@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import type { Deadline } from "../../basics/deadline";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import type { HostContext } from "../operation";
 import { stageValue, stage } from "../stage";
 import { type BinarySource, copyBinaryFrom, transferBinary, type BinaryTarget } from "./stage-binary";
@@ -28,7 +28,7 @@ export const prefetchBinary = stage(
             const sourceDescription = await transferBinary(operation, path, deadline, copyFromController);
             return stageValue<string | undefined>(path, sourceDescription);
         } catch (error) {
-            if (!(error instanceof MkeError)) throw error;
+            if (!isFailure(error)) throw error;
             return stageValue<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);
         }
     },

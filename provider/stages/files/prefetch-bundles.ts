@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { hasRoomForEarlyCopy } from "../../decide/join/early-copy";
 import { desiredSha256 } from "../../model/options/files";
@@ -31,7 +31,7 @@ export const prefetchBundles = stage(
     ({ timeouts }) => timeouts.files,
     (machine: PrefetchTarget, createdPaths: PrefetchedPaths, deadline: Deadline) =>
         copyMissingBundles(machine, createdPaths, deadline).catch((error: unknown) => {
-            if (!(error instanceof MkeError)) throw error;
+            if (!isFailure(error)) throw error;
             return `skipped: ${reasonOf(error)}`;
         }),
 );

@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { CommandError } from "../../basics/errors";
+import { CommandError, isFailure } from "../../basics/errors";
 import type { Host } from "../../adapters/host";
 import type { NodeInputs } from "../../model/inputs";
 import { parseProxySettings } from "../../model/options/proxy";
@@ -29,7 +29,7 @@ export async function downloadRelease(
         target
             .downloadExecutable(url, destination, sha256, deadline, parseProxySettings(inputs.environment))
             .catch((error: unknown) => {
-                if (!(error instanceof CommandError)) throw error;
+                if (!isFailure(error, "command-failed")) throw error;
                 throw new CommandError({ ...error.details, ...errorDetails, what: `cannot download ${url}` });
             });
 

@@ -4,7 +4,7 @@ import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
 import type { HeadStart } from "../../basics/head-start";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { CommandError, RefusedError } from "../../basics/errors";
+import { CommandError, isFailure, RefusedError } from "../../basics/errors";
 import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
@@ -62,7 +62,7 @@ export function transferJoinBinary(operation: HostOperation, path: string, deadl
         return downloadRelease(operation, joinVersionOf(operation), path, deadline).catch((error: unknown) => {
             // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
             // the controllers. The usual advice, to specify a source, would not help.
-            if (!(error instanceof CommandError) || inputs.k0s.version !== undefined) throw error;
+            if (!isFailure(error, "command-failed") || inputs.k0s.version !== undefined) throw error;
             throw new CommandError({ ...error.details, advice: UPGRADE_CONTROLLERS_FIRST });
         });
     });

@@ -3,9 +3,10 @@
  * they use the host network.
  */
 import { randomBytes } from "node:crypto";
-import { KubeError } from "../../adapters/kube/errors";
+import { responseOf } from "../../adapters/kube/errors";
 import { throttled } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
+import { API_UNAVAILABLE, isFailure } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/controller";
 import { describeFault } from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
@@ -114,17 +115,19 @@ export class ProbePod {
             await this.cluster.kube.system.createProbePod(this.name, this.node.name, image);
             return undefined;
         } catch (error) {
-            if (!(error instanceof KubeError)) throw error;
-            const shouldRetry = isTransientRefusal(error) && performance.now() - this.startedAt < CREATION_TIMEOUT;
-            return shouldRetry ? undefined : `the API server refused the pod: ${error.reason}`;
+            const reason = responseOf(error)?.reason;
+            if (reason === undefined) throw error;
+            const shouldRetry =
+                isTransientRefusal(error, reason) && performance.now() - this.startedAt < CREATION_TIMEOUT;
+            return shouldRetry ? undefined : `the API server refused the pod: ${reason}`;
         }
     }
 }
 
-function isTransientRefusal(error: KubeError): boolean {
-    if (error.retryable) return !/webhook/.test(error.reason);
+function isTransientRefusal(error: unknown, reason: string): boolean {
+    if (isFailure(error, API_UNAVAILABLE)) return !/webhook/.test(reason);
     // The controller manager of a new cluster creates the ServiceAccount within seconds.
-    return /service ?account.*not found/.test(error.reason);
+    return /service ?account.*not found/.test(reason);
 }
 
 /**

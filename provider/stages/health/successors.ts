@@ -6,7 +6,7 @@
  * An `owner` is the ID of a node's Pulumi resource.
  */
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
+import { isFailure, type MkeError, nothingChangedNote, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { shortHash } from "../../basics/hash";
 import { NamedQueues } from "../../basics/queue";
@@ -128,7 +128,7 @@ export const verifySuccessors = stage(
             progress.successorVerifiedAt = performance.now();
             return outcome;
         } catch (error) {
-            throw error instanceof TimeoutError && unreadySuccessors.length > 0
+            throw isFailure(error, "timeout") && unreadySuccessors.length > 0
                 ? successorNotReadyError(operation, unreadySuccessors, error)
                 : error;
         }
@@ -138,7 +138,7 @@ export const verifySuccessors = stage(
 function successorNotReadyError(
     operation: RemovalOperation,
     unreadySuccessors: readonly string[],
-    { details }: TimeoutError,
+    { details }: MkeError,
 ): RefusedError {
     const { wasAlreadyChanged, progress } = operation;
     const nameList = shortList(unreadySuccessors);

@@ -7,10 +7,10 @@ import { servesTls } from "../../adapters/host/serves-tls";
 import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import type { Kube } from "../../adapters/kube";
 import { openKube, readApiAccess } from "../../adapters/kube/client";
-import { KubeError } from "../../adapters/kube/errors";
+import { responseOf } from "../../adapters/kube/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
-import { ApiError, ConnectionError, MkeError } from "../../basics/errors";
+import { API_ERROR, API_UNAVAILABLE, isFailure, type MkeError } from "../../basics/errors";
 import { isOutOfSpace } from "../../basics/etcd-space";
 import { mayLackQuorum, quoteStartErrors } from "../../decide/host/k0s-log";
 import { listLoggedExits } from "../../decide/host/processes";
@@ -80,7 +80,10 @@ async function findUnreadableSecret(
 ): Promise<FailedWrite | undefined> {
     const errors: MkeError[] = [];
     for (const secret of secrets) await bestEffort(readSecret(controller, secret), (error) => errors.push(error));
-    const error = errors.find((one) => one instanceof KubeError && one.code === 500 && !ETCD_DELAY.test(one.reason));
+    const error = errors.find((one) => {
+        const response = responseOf(one);
+        return response?.code === 500 && !ETCD_DELAY.test(response.reason);
+    });
     const reason = error && redactComponentMessage(error.details.what, controller.inputs);
     return reason === undefined ? undefined : { type: "failed", kind: "api-unreadable", reason, mayBeOverload: false };
 }
@@ -103,18 +106,20 @@ async function attemptWrite(
     try {
         return { type: "accepted", isSlow: (await write()) > TIMEOUT / 2 };
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         const kind: WriteFailureKind = `${server}-${isRejection(error) ? "rejects" : "down"}`;
         const reason = redactComponentMessage(error.details.what, controller.inputs);
         if (!(await bestEffort(isUp(controller, error, peer)))) return { type: "starting", kind, reason };
-        const isTransient = error instanceof KubeError && error.retryable && !ETCD_REJECTION.test(error.message);
+        const isTransient =
+            responseOf(error) !== undefined && isFailure(error, API_UNAVAILABLE) && !ETCD_REJECTION.test(error.message);
         return { type: "failed", kind, reason, mayBeOverload: isTransient || !isRejection(error) };
     }
 }
 
 export function isRejection(error: unknown): boolean {
-    if (!(error instanceof MkeError)) throw error;
-    return error instanceof KubeError ? !BUSY_STATUSES.includes(error.code) : ETCD_REJECTION.test(error.message);
+    if (!isFailure(error)) throw error;
+    const response = responseOf(error);
+    return response ? !BUSY_STATUSES.includes(response.code) : ETCD_REJECTION.test(error.message);
 }
 
 async function writeToEtcd({ target, inputs, log }: Controller, disarms: boolean): Promise<number> {
@@ -148,10 +153,10 @@ async function durationOf(request: () => Promise<unknown>): Promise<number> {
  * so a timeout proves nothing without a TLS handshake. k0s starts the API server only once etcd serves.
  */
 async function isUp(controller: Controller, error: MkeError, peer: string | undefined): Promise<boolean> {
-    if (error instanceof KubeError && STARTING_STATUSES.includes(error.code))
+    if (STARTING_STATUSES.some((status) => status === responseOf(error)?.code))
         return (await bestEffort(withApiServer(controller, peer, (kube) => kube.isFillingCaches()))) !== true;
-    if (error instanceof ApiError) return true;
-    if (error instanceof ConnectionError && error.refused) return false;
+    if (isFailure(error, API_ERROR)) return true;
+    if (isFailure(error, "port-closed")) return false;
     return withApiServer(controller, peer, (_, server) =>
         servesTls(controller.target, server, Deadline.after(TIMEOUT)),
     );

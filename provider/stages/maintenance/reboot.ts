@@ -1,5 +1,5 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { CommandError, ConnectionError, HostKeyError, reasonOf, TimeoutError } from "../../basics/errors";
+import { isFailure, NO_ACCESS, NO_CONNECTION, reasonOf, UNREACHABLE } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -59,7 +59,7 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
     if (kind === "controller" && clusterFacts.members.length <= 2)
         log.warn("the Kubernetes API is unavailable until this controller has rebooted");
     await target.reboot(deadline.within(ATTEMPT_TIMEOUT)).catch((error: unknown) => {
-        if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
+        if (!isFailure(error, NO_CONNECTION, "timeout")) throw error;
     });
 });
 
@@ -88,7 +88,6 @@ async function checkBoot(
 
 /** A host that shuts down or boots may reject logins and fail commands. */
 function tolerateBootErrors(error: unknown): PollResult<string> {
-    const isTransient = [ConnectionError, CommandError, TimeoutError].some((type) => error instanceof type);
-    if (!isTransient || error instanceof HostKeyError) throw error;
+    if (!isFailure(error, UNREACHABLE, NO_ACCESS, "timeout", "command-failed")) throw error;
     return { pendingReason: reasonOf(error) };
 }

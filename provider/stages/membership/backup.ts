@@ -8,8 +8,7 @@
 import { existsSync } from "node:fs";
 import { formatMessage } from "../../basics/message";
 import type { Deadline } from "../../basics/deadline";
-import { EngineGoneError } from "../../basics/engine";
-import { messageOf } from "../../basics/errors";
+import { isFailure, messageOf } from "../../basics/errors";
 import { canReuseBackupForJoins, isBackupCurrent } from "../../decide/backups/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/recovery/backups";
 import { newBundleChecksums } from "../../model/machine/image-bundles";
@@ -84,7 +83,7 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
     try {
         await takePostOperationBackup(operation, change);
     } catch (error) {
-        if (error instanceof EngineGoneError) throw error;
+        if (isFailure(error, "engine-gone")) throw error;
         operation.log.warn(formatMessage({ what: "the post-operation backup failed", evidence: messageOf(error) }));
     }
 }, takePostOperationBackup.titles);

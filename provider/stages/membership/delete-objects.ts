@@ -5,7 +5,7 @@
  * - its Leases.
  */
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
+import { isFailure, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
@@ -104,7 +104,7 @@ async function tryWaitForJoinedFalse(
         await pollJoinedCondition(operation, etcdMember, deadline);
         return undefined;
     } catch (error) {
-        if (!(error instanceof TimeoutError)) throw error;
+        if (!isFailure(error, "timeout")) throw error;
         return "k0s never marked it as left";
     }
 }
@@ -121,7 +121,7 @@ async function triggerK0sReconcile(
     await heldLock.assertHeld();
     const annotations = { [LEFT_ANNOTATION]: memberIdToHex(memberId) };
     await cluster.kube.patchEtcdMember(name, uid, { annotations }).catch((error: unknown) => {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
     });
 }
 

@@ -1,6 +1,6 @@
 import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import {
     defaultProfile,
     type MkeDefaults,
@@ -59,7 +59,7 @@ export async function warnOfMissingDefaults(
 ): Promise<void> {
     const { hostFacts, clusterFacts, nodeName, log } = context;
     const defaults = await readMkeDefaults(context, readMkeFactsCached).catch((error: unknown) => {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         log.line(`could not compare the node's settings with MkeConfig: ${reasonOf(error)}`);
         return undefined;
     });

@@ -12,8 +12,7 @@ import {
     describePendingRollouts,
 } from "../../decide/mke/mke-state";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { EngineGoneError } from "../../basics/engine";
-import { MkeError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { ADDONS_STABLE_MS } from "../timing";
 import type { Operation } from "../operation";
 import { mkeHostInputsOf } from "./host-inputs";
@@ -135,7 +134,7 @@ async function warnOnFailure(body: () => Promise<string>): Promise<Outcome> {
     try {
         return await body();
     } catch (error) {
-        if (!(error instanceof MkeError) || error instanceof EngineGoneError) throw error;
+        if (!isFailure(error) || isFailure(error, "engine-gone")) throw error;
         return withWarning(`incomplete, continuing: ${error.details.what}`);
     }
 }

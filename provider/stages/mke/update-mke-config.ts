@@ -1,6 +1,6 @@
 import { planHostAddition, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { ApiError, type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { API_ERROR, type Effect, isFailure, nothingChangedNote, RefusedError } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { mkeHostInputsOf } from "./host-inputs";
 import { pollUntilReleaseReady } from "./scale-mke";
@@ -55,7 +55,7 @@ async function updateHostEntry(
     try {
         return await patchHostEntry(operation, planHostsChange, deadline);
     } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
+        if (!isFailure(error, API_ERROR)) throw error;
         await pollUntilReleaseReady(operation, planHostsChange, deadline);
         return patchHostEntry(operation, planHostsChange, deadline);
     }

@@ -1,6 +1,6 @@
 import type { EvictionResult, Kube, PodObject } from "../../adapters/kube";
 import type { PollResult } from "../../basics/deadline";
-import { LockError, MkeError } from "../../basics/errors";
+import { isFailure, MAY_PASS } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/health/readiness";
 import { type RuleSettings, staysOnNode, treatmentOf } from "../../decide/workloads/rules";
@@ -151,7 +151,7 @@ export class Drain {
             this.forceDeletedPods.push(pod);
             return "accepted";
         } catch (error) {
-            if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
+            if (!isFailure(error, MAY_PASS)) throw error;
             return { failed: error.details.what };
         }
     }

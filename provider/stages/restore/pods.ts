@@ -4,7 +4,7 @@
  * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
  */
 import type { Deadline, PollResult } from "../../basics/deadline";
-import { CommandError, TimeoutError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { describeNotReady } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
@@ -92,7 +92,7 @@ async function catchFinalError(wait: Promise<void>): Promise<Error | undefined> 
         await wait;
         return undefined;
     } catch (error) {
-        if (error instanceof TimeoutError || error instanceof CommandError) return error;
+        if (isFailure(error, "timeout", "command-failed")) return error;
         throw error;
     }
 }

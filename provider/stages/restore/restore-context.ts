@@ -1,7 +1,7 @@
 import type { Archive } from "../../adapters/backup/archive";
 import type { HostOpener } from "../../cluster/shared-controller";
 import { type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import type { RestorePlan } from "../../decide/backups/plan-restore";
 import type { InstallContext } from "../operation";
@@ -31,7 +31,7 @@ export function pollRestoredCluster<T>(
         try {
             return await withCluster(request, deadline, action);
         } catch (error) {
-            if (error instanceof MkeError) return { pendingReason: error.details.output || reasonOf(error) };
+            if (isFailure(error)) return { pendingReason: error.details.output || reasonOf(error) };
             throw error;
         }
     };

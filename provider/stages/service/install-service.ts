@@ -5,7 +5,7 @@ import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard"
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { clusterFlagsOf } from "../../decide/join/cluster-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { CommandError, messageOf } from "../../basics/errors";
+import { isFailure, messageOf } from "../../basics/errors";
 import { flagNames } from "../../model/machine/flags";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
@@ -65,7 +65,7 @@ async function revokeTokenWithRetries(operation: HostOperation, tokenId: string,
                 await revokeJoinToken(operation, tokenId, deadline);
                 return { done: true };
             } catch (error) {
-                if (error instanceof CommandError) return { pendingReason: error.details.output ?? error.message };
+                if (isFailure(error, "command-failed")) return { pendingReason: error.details.output ?? error.message };
                 throw error;
             }
         },
@@ -103,9 +103,9 @@ export async function runK0sInstall(
     try {
         await target.installService(inputs.k0s.installPath, kind, flags, deadline);
     } catch (error) {
-        if (!(error instanceof CommandError)) throw error;
+        if (!isFailure(error, "command-failed")) throw error;
         const output = redactUserValues(error.details.output ?? "", inputs);
-        throw new CommandError({ ...error.details, output, retryable: error.retryable });
+        throw error.withDetails({ output });
     }
 }
 

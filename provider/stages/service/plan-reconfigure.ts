@@ -33,7 +33,7 @@ import { isJoinRestartTriggered, joinSettingsOf } from "../../decide/tasks/join-
 import { environmentHash } from "../../model/options/environment";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
 import { normalizeFlags, usesDynamicConfig } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
@@ -338,7 +338,7 @@ export async function validateReconfigure(
             deadline,
         );
     } catch (error) {
-        if (!(error instanceof CommandError)) throw error;
+        if (!isFailure(error, "command-failed")) throw error;
         const output = error.details.output ?? "";
         if (SERVICE_EXISTS_ERROR.test(output)) return;
         throw settingsRefusal(operation, "k0s does not accept these settings", {

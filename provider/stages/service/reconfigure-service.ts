@@ -12,7 +12,7 @@ import { mayRestart } from "../../decide/rollout/restart";
 import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
-import { RefusedError, ApiError, isDropped } from "../../basics/errors";
+import { ApiError, isFailure, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
@@ -59,7 +59,7 @@ export const rewriteDynamicConfig = loggedStage(
         await heldLock.assertHeld();
         await cluster.kube.replaceDynamicConfig(object).catch((error: unknown) => {
             // The API server quotes the values that it rejects.
-            if (!(error instanceof ApiError) || error.retryable) throw error;
+            if (!isFailure(error, "api-rejected")) throw error;
             throw new ApiError({
                 stage: error.details.stage,
                 what: redactUserValues(error.details.what, inputs),
@@ -123,7 +123,7 @@ export async function restoreAndRestart(
     try {
         await restorePreviousFiles(host, settings);
     } catch (error) {
-        if (!isDropped(error) || !(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
+        if (!isFailure(error, "dropped") || !(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
         await restorePreviousFiles(host, settings);
     }
 }

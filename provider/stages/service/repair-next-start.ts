@@ -5,7 +5,7 @@ import { parseK0sYaml, rewriteK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import { beginChange } from "../../basics/cancel-scope";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError, reasonOf, RefusedError } from "../../basics/errors";
+import { isFailure, reasonOf, REFUSAL, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/config-files";
 import { ENVIRONMENT_FLAGS, REGISTRATION_FLAGS } from "../../decide/host/unit-flags";
@@ -57,7 +57,7 @@ export const repairNextStart = onlyIf(
                 if (problem === undefined) continue;
                 await operation.heldLock.assertHeld();
                 await restore(operation, request, problem.path ?? "", deadline).catch((error: unknown) => {
-                    if (!(error instanceof CommandError || error instanceof RefusedError)) throw error;
+                    if (!isFailure(error, REFUSAL, "command-failed")) throw error;
                     operation.log.warn(`${describeDrift(problem.drift)}; the repair failed: ${reasonOf(error)}`);
                     outcome = "incomplete";
                 });

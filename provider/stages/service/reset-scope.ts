@@ -10,7 +10,7 @@ import { controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { CommandError, MkeError, RefusedError } from "../../basics/errors";
+import { isFailure, RefusedError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { describeForeignContent } from "../../decide/host/directories";
 import { classifyFiles } from "../../decide/host/reset-files";
@@ -98,7 +98,7 @@ async function unlessDamaged<T>(read: () => Promise<T>): Promise<T | undefined> 
     try {
         return await read();
     } catch (error) {
-        if (error instanceof MkeError && !(error instanceof CommandError)) throw error;
+        if (isFailure(error) && !isFailure(error, "command-failed")) throw error;
         return undefined;
     }
 }

@@ -1,5 +1,5 @@
 import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
-import { adviceText, CommandError, TimeoutError } from "../../basics/errors";
+import { adviceText, CommandError, isFailure, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
@@ -74,7 +74,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
     try {
         return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(reportProgress), poll });
     } catch (error) {
-        if (!(error instanceof TimeoutError)) throw error;
+        if (!isFailure(error, "timeout")) throw error;
         cause = await findCause(operation, readPods, cause);
         throw new TimeoutError({
             ...error.details,

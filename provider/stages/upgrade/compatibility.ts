@@ -5,7 +5,7 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
+import { isFailure, NO_CONNECTION, RefusedError } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
@@ -110,7 +110,7 @@ async function findPeerProblems(
         return problems.map((problem) => `controller ${peer.address}: ${problem}`);
     } catch (error) {
         // Skip an unreachable controller: the check is repeated before that controller is upgraded.
-        if (error instanceof ConnectionError || error instanceof TimeoutError) return [];
+        if (isFailure(error, NO_CONNECTION, "timeout")) return [];
         throw error;
     }
 }
@@ -210,7 +210,7 @@ async function captureInstallError(install: Promise<void>): Promise<string | und
         await install;
         return undefined;
     } catch (error) {
-        if (!(error instanceof CommandError)) throw error;
+        if (!isFailure(error, "command-failed")) throw error;
         const { output = "" } = error.details;
         return SERVICE_EXISTS_ERROR.test(output) ? undefined : output;
     }

@@ -3,7 +3,7 @@ import { formatMessage } from "../../basics/message";
 import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { imageSettingsOf } from "../../adapters/k0s/images";
-import { MkeError, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import type { ClusterConnection } from "../../cluster/helper";
 import { readClusterWideConfig } from "../../cluster/startup-config";
@@ -74,7 +74,7 @@ async function imagesWarning(machine: HostContext, to: string): Promise<string |
         const { names } = await machine.target.assets.listImages(binary, [], commandDeadline());
         return missingImagesWarning(names, to);
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
+        if (!isFailure(error)) throw error;
         return `could not check the node's images: ${reasonOf(error)}`;
     }
 }

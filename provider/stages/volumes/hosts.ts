@@ -5,7 +5,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
-import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
+import { isFailure, MAY_PASS, reasonOf, RefusedError, UNREACHABLE } from "../../basics/errors";
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
@@ -85,7 +85,7 @@ export async function persevere<Hosts>(
             await Promise.race([work(hosts, controller.signal), watch(operation, stage, controller.signal)]);
             return;
         } catch (error) {
-            if (!(error instanceof ConnectionError) || !error.retryable || attempt === MAX_ATTEMPTS) throw error;
+            if (!isFailure(error, UNREACHABLE) || attempt === MAX_ATTEMPTS) throw error;
             operation.log.line(`${stage} … resuming: ${reasonOf(error)}`);
         } finally {
             controller.abort();
@@ -100,7 +100,7 @@ async function watch(operation: Operation, stage: string, signal: AbortSignal): 
         if (signal.aborted) return;
         // A short outage of the API must not undo hours of copying. A long one expires the lock.
         await requireMayContinue(operation, stage).catch((error: unknown) => {
-            if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
+            if (!isFailure(error, MAY_PASS)) throw error;
         });
     }
 }

@@ -1,5 +1,5 @@
 import { bestEffort } from "../../basics/best-effort";
-import { type MkeError, RefusedError, TimeoutError } from "../../basics/errors";
+import { isFailure, type MkeError, REFUSAL, RefusedError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
 import type { Loss } from "../../decide/workloads/protection";
 import { volumesMovedFrom } from "../../decide/workloads/volumes";
@@ -14,8 +14,7 @@ import { findUnreachable } from "./hosts";
  * Returns an error that names the cause instead. Unfinished moves must have been settled.
  */
 export async function blameLostTargets(operation: Operation, error: MkeError): Promise<MkeError> {
-    if (operation.handover === undefined || !(error instanceof TimeoutError || error instanceof RefusedError))
-        return error;
+    if (operation.handover === undefined || !isFailure(error, REFUSAL, "timeout")) return error;
     const found = (await bestEffort(readLastCopies(operation))) ?? [];
     const { what, output = "" } = diagnoseLosses(operation, "it stays in the cluster", found);
     if (found.length === 0 || [error.details.what, error.details.output].join().includes(output)) return error;

@@ -1,6 +1,6 @@
 /** Before a drain, finds a Node for each volume that a rule moves. Nothing here writes, so that a dry run can use it. */
 import { Deadline } from "../../basics/deadline";
-import { adviceText, MkeError, reasonOf } from "../../basics/errors";
+import { adviceText, isFailure, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isWipedNode, rebuildAdvice } from "../../decide/dead-nodes/wiped-nodes";
 import { mayGainTarget } from "../../decide/workloads/lack-of-target";
@@ -207,7 +207,7 @@ class MovePlanner {
                 facts
             );
         } catch (error) {
-            if (error instanceof MkeError) return reasonOf(error);
+            if (isFailure(error)) return reasonOf(error);
             throw error;
         }
     }

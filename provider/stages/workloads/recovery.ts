@@ -8,7 +8,7 @@
  */
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
-import { TimeoutError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { awaitedPodsOf, awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
 import { isStillAwaited } from "../../decide/workloads/rules";
@@ -141,7 +141,7 @@ export const waitForWorkloads = loggedStage(
         const wait = { stage: WAIT_STAGE, deadline, maxInterval: 5000, isReversible: isFirstWait };
         const shortfalls = await waitForDrainedPods(operation, wait, poll).catch((error: unknown) => {
             const advice = podRuleAdvice(operation, awaited).join("\n");
-            throw error instanceof TimeoutError && advice !== "" ? error.withAddedAdvice(advice) : error;
+            throw isFailure(error, "timeout") && advice !== "" ? error.withAddedAdvice(advice) : error;
         });
         for (const shortfall of shortfalls.filter(isAwaited)) {
             operation.log.warn(

@@ -6,7 +6,7 @@
 import type { Kube } from "../../adapters/kube";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline, waitFor } from "../../basics/deadline";
-import { TimeoutError } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal, describePod } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
@@ -73,7 +73,7 @@ export const deleteClaims = loggedStage(
         };
         const advice = `Get the other replicas Ready and check the claim's finalizers, or ${timeoutAdvice(operation)}.`;
         return waitForDrainedPods(operation, { stage: STAGE, deadline, advice }, poll).catch((error: unknown) => {
-            if (!(error instanceof TimeoutError) || erasurePolicyOf(operation).protection !== "none") throw error;
+            if (!isFailure(error, "timeout") || erasurePolicyOf(operation).protection !== "none") throw error;
             return withWarning(error.details.what);
         });
     },
