@@ -1,4 +1,4 @@
-import { MkeError } from "./errors";
+import { isFailure } from "./errors";
 
 const POINTER = "failed; see the error for details";
 
@@ -14,14 +14,13 @@ export async function withoutDuplicateError<T>(name: string, operation: () => Pr
     try {
         return await operation();
     } catch (error) {
-        if (error instanceof MkeError) {
-            Object.defineProperties(error, {
-                toString: { value: () => name },
-                stack: { value: POINTER, configurable: true },
-            });
-            dropPointers();
-        }
-        throw error;
+        if (!isFailure(error)) throw error;
+        dropPointers();
+        // A copy, because operations that await the same read fail with the same error.
+        throw Object.defineProperties(error.withDetails({}), {
+            toString: { value: () => name },
+            stack: { value: POINTER },
+        });
     }
 }
 

@@ -11,7 +11,7 @@ async function printed(error: unknown): Promise<string> {
             throw error;
         });
     } catch (thrown) {
-        assert.equal(thrown, error);
+        assert.equal((thrown as Error).message, (error as Error).message);
         return `${String(thrown)}: ${(thrown as Error).stack ?? ""}`;
     }
 }
@@ -21,6 +21,13 @@ describe("an error that Pulumi prints", () => {
         const error = new RefusedError({ stage: "planning the operation", what: "it may not go", topic: "quorum" });
         assert.equal(await printed(error), "c2: failed; see the error for details");
         assert.match(error.message, /^planning the operation: it may not go\nRunbook: /);
+    });
+
+    it("names each resource that it has failed, if several share it", async () => {
+        const error = new RefusedError({ stage: "planning the operation", what: "it may not go" });
+        const fail = (name: string): Promise<unknown> =>
+            withoutDuplicateError(name, () => Promise.reject(error)).catch((thrown: unknown) => thrown);
+        assert.deepEqual((await Promise.all(["w1", "w2"].map(fail))).map(String), ["w1", "w2"]);
     });
 
     it("is left out of the console, unlike other text", () => {
