@@ -1,6 +1,8 @@
 /** Kubernetes API calls about the start of pods: their images, their waiting containers and their events. */
+import { retrying } from "../../basics/retry";
 import type { PodEvent, PullPod, PullSpec, WaitingContainer } from "../../model/drains/pod-start";
 import { hasFinished, type ObjectName } from "../../model/drains/workloads";
+import { CONFLICT, responseOf } from "./errors";
 import type { KubePodStarts } from "./index";
 import { JsonReader } from "./json-reader";
 import { parseToleration } from "./parse";
@@ -23,9 +25,20 @@ export class PodStartClient implements KubePodStarts {
         return (await this.requester.findRaw(`/api/v1/nodes/${encodeURIComponent(nodeName)}`, parse)) ?? [];
     }
 
-    createPullPod(pod: PullPod, { isDryRun }: { readonly isDryRun: boolean }): Promise<boolean> {
+    async createPullPod(pod: PullPod, { isDryRun }: { readonly isDryRun: boolean }): Promise<boolean> {
         const path = `${collectionPath(pod, "pods")}${isDryRun ? "?dryRun=All" : ""}`;
-        return this.requester.createRaw(path, buildPullPod(pod), (admitted) => isUnaltered(pod, admitted));
+        const check = (admitted: unknown): boolean => isUnaltered(pod, admitted);
+        const create = (): Promise<boolean> => this.requester.createRaw(path, buildPullPod(pod), check);
+        if (isDryRun) return retrying(create, { waits: true });
+        try {
+            return await create();
+        } catch (error) {
+            if (responseOf(error)?.code !== CONFLICT) throw error;
+            // The name is unique, so an existing pod comes from an attempt whose response was lost.
+            const result = await this.requester.findRaw(podPath(pod), check);
+            if (result === undefined) throw error;
+            return result;
+        }
     }
 
     waitingContainersOf(pod: ObjectName): Promise<readonly WaitingContainer[] | undefined> {

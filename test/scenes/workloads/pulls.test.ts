@@ -51,6 +51,9 @@ const ADMISSIONS: Readonly<Record<string, Admission>> = {
         void Object.assign(pod.spec ?? {}, { initContainers: [{ name: "init", image: "init" }] }),
     "changes an image": editContainer({ image: "mirror/db" }),
     "removes the missing key": editContainer({ env: [] }),
+    "depends on a webhook that is down": () => {
+        throw new StatusError(500, "InternalError", 'Internal error occurred: failed calling webhook "policy"');
+    },
     "rejects the pod": () => {
         throw new StatusError(403, "Forbidden", "exceeded quota: pods");
     },
@@ -99,6 +102,27 @@ describeScenes("pulling images before a drain", __filename, [
             assert.deepEqual([scene.erased, db.nodes], [["w1"], ["w3"]]);
         },
     },
+    // The first request is the dry run.
+    ...(
+        [
+            ["its dry run meets an etcd election", 1, 500],
+            ["the response to its pod's creation is lost", 2, "lost"],
+        ] as const
+    ).map(([what, position, failure]) => ({
+        title: `still evicts nothing if ${what}`,
+        start: { ...start, all: { drain: { timeout: 30 } } },
+        async play(scene: Scene) {
+            scene.apps.add(DB);
+            scene.sim.getHost("w3").missingImages.add("db");
+            scene.apps.admitPod = editContainer({ terminationMessagePath: "/dev/termination-log" });
+            let count = 0;
+            scene.sim.world.requests.intercept((request) =>
+                request.what === "POST /api/v1/namespaces/default/pods" && ++count === position ? failure : undefined,
+            );
+            assert.match(await scene.tryUp(REPLACED), /w3 cannot pull the images of 1 pod/);
+            assert.deepEqual([scene.sim.events.filter(isEviction), existingPullPods(scene)], [[], []]);
+        },
+    })),
     {
         title: "only warns under the waiver that its error names",
         start: { ...start, all: { drain: { timeout: 30 } } },

@@ -208,6 +208,7 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         prepare: failingOn("w3", { name: "app", on: ["w1"], readiness: "probe" }),
         edit: REPLACE_ONLY_WORKER,
         refusal: /cannot pull the images/,
+        evictsNothing: true,
     },
     "crashing-pod": {
         loss: "starting",

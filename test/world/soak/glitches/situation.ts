@@ -20,6 +20,8 @@ export interface Situation {
     readonly command?: (scene: Scene) => Promise<string>;
     /** The guard's error. Without it, the edit must succeed. */
     readonly refusal?: RegExp;
+    /** The guard refuses before the drain, which a brief glitch must not change. */
+    readonly evictsNothing?: true;
     /** What the guard presumes, such as who leads. If a glitch ends that before the drain, the removal is right. */
     readonly premise?: (scene: Scene) => boolean;
     /** The kind of loss, and the name of the removal check, that cause the refusal. */

@@ -1,5 +1,5 @@
 /** Plays one situation with at most one glitch, and checks the invariants. */
-import { isCordon, isReset, serviceActionOf } from "../../engine/events";
+import { isCordon, isEviction, isReset, serviceActionOf } from "../../engine/events";
 import { isCordoned, memberAt } from "../../engine/queries";
 import { Scene } from "../../engine/scene";
 import { withSimulation } from "../../engine/setup";
@@ -117,6 +117,8 @@ class Run {
         scene.on((event) => {
             if (isCordon(event) || event.kind === "etcd-write" || serviceActionOf(event) === "stop")
                 this.isDraining = true;
+            if (isEviction(event) && situation.evictsNothing && this.isBrief)
+                this.violations.push(`evicted a pod, which the guard must prevent: ${event.detail}`);
             if (isReset(event)) this.checkReset(event.host ?? "");
         });
         // Without the preview, which would hide the update's own guards.
