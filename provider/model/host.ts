@@ -87,6 +87,8 @@ export interface HostFacts {
     readonly data: DataFacts;
     /** The state of k0s's join token file. `blank`: the file exists, but holds no real token. */
     readonly tokenFile: "absent" | "blank" | "token";
+    /** A controller without `--token-file` has a join token on its command line, or in `K0S_TOKEN`. */
+    readonly otherTokenSource?: "argument" | "variable";
     /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */
     readonly apiServer: string | undefined;
     readonly marker: HostMarker | undefined;

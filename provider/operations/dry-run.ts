@@ -47,6 +47,7 @@ import type { Action } from "../run/in-flight";
 import type { Run } from "../run/run";
 import { readVersionFacts } from "../stages/checks/check-versions";
 import type { Operation } from "../stages/operation";
+import { sealAdoptedController } from "../stages/service/seal";
 import { undeclaredWarning } from "../stages/undeclared/warn";
 import type { NodeOutputs } from "../state/outputs";
 import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin, type FutureJoin } from "./create/simulate-join";
@@ -313,7 +314,11 @@ function stepsForPlan(operation: Operation, round: Omit<ReconcileRound, "plan">,
             return !isRefusal(remainingJoin) && stepsForPlan(operation, round, remainingJoin);
         }
         case "update-in-place":
-            return runOn(hostOperation, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
+            return runOn(hostOperation, [
+                step(prepareUpgrade, plan, NO_OTHER_HOSTS),
+                sealAdoptedController,
+                step(updateNode, plan),
+            ]);
         case "rebuild": {
             const [rejoinOperation, joinContext] = facts.host ? predictRebuildJoin({ ...round, plan }, facts.host) : [];
             const nodes = facts.cluster.nodes.filter(({ name }) => name !== plan.removal.node?.name);

@@ -19,6 +19,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { startExistingService } from "../stages/service/install-service";
 import { repairNextStart } from "../stages/service/repair-next-start";
+import { sealAdoptedController } from "../stages/service/seal";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { finishHostSetup } from "./finish-host-setup";
 import { registerWithMke } from "./mke";
@@ -49,6 +50,7 @@ export const reconcileNode = pipeline((operation: HostOperation, action: RepairK
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, releaseRolloutTurn],
     // With any action except "adopt", k0s may have restarted since the host was probed.
     step(registerExistingNode, action !== "adopt"),
+    sealAdoptedController,
 ]);
 
 export function startsK0s(action: RepairAction): boolean {

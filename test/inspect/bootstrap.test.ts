@@ -80,8 +80,8 @@ describe("before a bootstrap", function () {
         }
     });
 
-    it("adoption warns about another tool's first controller, and not about a joined one", async () => {
-        sim.bootstrapController("c1");
+    it("adoption warns about a first controller that it cannot seal, and not about a joined one", async () => {
+        sim.bootstrapController("c1", undefined, { flags: ["-v"] });
         sim.addJoinedNode("c2", "controller+worker");
         const lines = await captureLog(async () => {
             for (const name of ["c1", "c2"]) await checkAndCreate(controller, inputsOf(name));

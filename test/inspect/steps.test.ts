@@ -56,6 +56,13 @@ describe("the steps of a dry run", function () {
         });
     }
 
+    it("are those that run when the first controller is adopted and sealed", async () => {
+        const { create } = await reportOn("c1");
+        const ran = await captureStages(() => world.create("c1", { hooks: HOOKS }));
+        assertListed(create, ran);
+        assert.ok(ran.includes("sealing an adopted controller"));
+    });
+
     it("are those that run when a stopped node is repaired and a wiped one is rebuilt", async () => {
         const made = await world.create("w1");
         for (const damage of ["stopService", "replaceWithBlankMachine"] as const) {

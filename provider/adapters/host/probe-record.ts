@@ -38,6 +38,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     "binary-path": "maybe",
     "binary-version": "maybe",
     "start-config-newer": "maybe",
+    "start-token": "maybe",
     "start-fault": "many",
     "start-pid": "maybe",
     "start-version": "maybe",

@@ -7,7 +7,6 @@
  */
 import { adviceText } from "../../basics/errors";
 import { findTicketMarker } from "../../model/membership/bootstrap";
-import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
@@ -197,13 +196,4 @@ function planBootstrapOnHost(
             ...resumeState,
         }
     );
-}
-
-/**
- * Warns of a controller without `--token-file`, which would create a new cluster if it lost its etcd data. Other tools
- * install the first controller that way. Adoption does not change the service, so this is only a warning (safety.md 6).
- */
-export function missingTokenFileWarning({ units: { controller } }: HostFacts): string | undefined {
-    if (controller === undefined || lastFlagValue(controller.args, "--token-file") !== undefined) return undefined;
-    return "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data";
 }

@@ -31,6 +31,7 @@ import type { Facts, Plan } from "./facts";
 import { decideRepair, predictRepairImpact } from "./update";
 import { RETRY_TIMING } from "../../basics/retry-window";
 import { statusOf } from "../dead-nodes/dead-nodes";
+import { hasSeveralVoters, unsealedWarning } from "../host/seal";
 
 /** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
 export const UNREACHABLE_DRIFT = otherDrift("the host does not answer by SSH");
@@ -171,10 +172,11 @@ export function refreshWarnings(facts: Facts, { action, values }: DriftDecision)
     const renameWarnings = renameRefusal ? [formatMessage(renameRefusal)] : [];
     const lackingWarning =
         isManagedHost && values ? lackingValuesWarning({ ...facts, host }, values.lacking) : undefined;
+    const sealWarning = isManagedHost && hasSeveralVoters(cluster) ? unsealedWarning(host) : undefined;
     return [
         ...certificateWarnings(host ?? {}, cluster.now),
         ...renameWarnings,
-        ...(lackingWarning === undefined ? [] : [lackingWarning]),
+        ...[lackingWarning, sealWarning].filter((warning) => warning !== undefined),
         ...sharedFlagWarnings(facts),
     ];
 }

@@ -10,8 +10,7 @@
  */
 import { adviceToPaste, formatMessage } from "../../basics/message";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
-import { TOKEN_PATH } from "../../adapters/k0s/paths";
-import { parseServiceArgs, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
+import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
@@ -24,7 +23,7 @@ import { joinInputsOf, writeHostMarker } from "../record-operation";
 import { stageValue, loggedStage, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
-import { writeOrDeleteFile } from "./file-content";
+import { addTokenFlag, readService, TOKEN_FLAG } from "./seal";
 import { runK0sInstall, writeBlankToken, writeJoinGuard } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
 import { withCluster } from "../../cluster/with-cluster";
@@ -38,7 +37,6 @@ export interface BootstrapNode extends InstallContext {
     readonly isAlreadyRunning: boolean;
 }
 
-const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
 const WAIT_STAGE = "waiting for the new cluster";
 /** The title of `addPlaceholderJoinToken` in logs and errors. */
 const SEAL_STAGE = "sealing the first controller";
@@ -121,17 +119,14 @@ export const addPlaceholderJoinToken = stage(
     SEAL_STAGE,
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
-        const { target, hostFacts } = bootstrapNode;
-        const init = hostFacts.init === "openrc" ? "openrc" : "systemd";
-        const path = unitPath(init, "controller");
-        const unit = (await target.readFile(path, deadline))?.toString() ?? "";
-        const args = parseServiceArgs(unit, init);
-        if (args === undefined) {
+        const { target } = bootstrapNode;
+        const service = await readService(bootstrapNode, deadline);
+        if (parseServiceArgs(service.unit, service.init) === undefined) {
             const advice = "Stop k0s on the host and run `pulumi up` again, which reinstalls the service.";
             throw new RefusedError({
                 stage: SEAL_STAGE,
                 host: target.address,
-                what: `cannot find the k0s command in ${path}`,
+                what: `cannot find the k0s command in ${service.path}`,
                 advice,
             });
         }
@@ -140,15 +135,7 @@ export const addPlaceholderJoinToken = stage(
         // k0s ignores the token file if etcd has a database. If that database has no write-ahead log, k0s would still
         // create another cluster. The "join guard" is a systemd drop-in that blocks the start in that case.
         await writeJoinGuard(bootstrapNode, deadline);
-        if (!args.includes(TOKEN_FLAG)) {
-            await writeOrDeleteFile(
-                bootstrapNode,
-                { path, content: replaceServiceArgs(unit, init, [...args, TOKEN_FLAG]) },
-                deadline,
-            );
-        }
-        // Reload the service definition.
-        await target.service("reread", "controller", deadline);
+        await addTokenFlag(bootstrapNode, service, deadline);
     },
     { runsAfterEngineExit: true },
 );

@@ -75,6 +75,7 @@ function assertFound(setup: string, changes: readonly Change[]): void {
             command,
             ...findStartProblems(facts).map(({ kind }) => kind),
             ...(facts.nextStart?.isConfigNewer ? ["config-newer"] : []),
+            ...(facts.otherTokenSource ? [`token ${facts.otherTokenSource}`] : []),
             ...subcommands.map((name) => `ran ${name}`),
         ];
     });
@@ -107,6 +108,21 @@ describeWithBothToolsets("the probe of the next start", () => {
                 "ran version",
             ],
         ]);
+    }).timeout("1m");
+
+    it("finds a join token that is not in a token file", () => {
+        const inUnit = (line: string): string => `unit; echo '${line}' >>${UNIT}`;
+        assertFound(SYSTEMD, [
+            [inUnit('Environment="A=#" "K0S_TOKEN=s3cret"'), "token variable"],
+            [`sed -i 's|--labels=a=b|& --token-file=/t|' ${UNIT}`],
+            [inUnit('Environment="K0S_TOKEN="')],
+            [inUnit("# Environment=K0S_TOKEN=s3cret")],
+            [`echo K0S_TOKEN=s3cret >/etc/k0s/a.env; ${inUnit("EnvironmentFile=-/etc/k0s/*.env")}`, "token variable"],
+            [`unit; sed -i 's|--labels=a=b|& "${"H4sI".repeat(60)}"|' ${UNIT}`, "token argument"],
+        ]);
+        const restart = `K0S_TOKEN=s3cret ${K0S} controller </dev/null >/dev/null 2>&1 &
+until [ /proc/$!/exe -ef ${K0S} ]; do :; done; printf '${STATUS}' $! >/run/status`;
+        assertFound(`${SYSTEMD}\n${restart}`, [[":", "token variable"]]);
     }).timeout("1m");
 
     it("finds changes to an OpenRC service", () => {

@@ -20,10 +20,8 @@ describeEngine("a cluster that is there already", (start) => {
         const objects = objectsIn(scene);
         const adopted = await engine.up(described(scene));
         assert.equal(adopted.changes["create"], 7);
-        assert.deepEqual(
-            writesIn(sim).sort(),
-            sim.hosts.map(({ name }) => `${name}: write-file`),
-        );
+        const seal = ["c1: service", "c1: write-file", "c1: write-file"];
+        assert.deepEqual(writesIn(sim).sort(), [...seal, ...sim.hosts.map(({ name }) => `${name}: write-file`)]);
         assert.deepEqual(inventory(scene), before);
         assert.deepEqual(objectsIn(scene), objects);
         for (const name of resourceNames(scene)) {
@@ -155,9 +153,13 @@ function daemonsOf({ sim }: EndToEndScene): unknown[] {
 /** Everything on every host but our marker, and the process that runs. */
 function inventory(scene: EndToEndScene): unknown[] {
     const { sim } = scene;
+    const isSeal = (name: string, line: string): boolean =>
+        name === "c1" && /\/(k0stoken|k0scontroller\.service) /.test(line);
     const files = sim.hosts.map(({ name, files }) => [
         name,
-        files.inventory().filter((line) => !line.startsWith(OUR_MARKER) && line !== "/etc/pulumi-mke/"),
+        files
+            .inventory()
+            .filter((line) => !line.startsWith(OUR_MARKER) && line !== "/etc/pulumi-mke/" && !isSeal(name, line)),
     ]);
     return [...files, ...daemonsOf(scene)];
 }

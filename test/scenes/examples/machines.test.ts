@@ -49,8 +49,9 @@ describeEngine("the examples with machines that are there", (start) => {
             sim.addJoinedNode("host-21", "worker");
             await engine.up(program);
         });
+        // The seal of c1 reloads its service.
         const marked = ["c1", "host-12", "host-13", "host-21"].map((name) => `${name}: write-file`);
-        assert.deepEqual([...new Set(writesIn(sim))].sort(), marked);
+        assert.deepEqual([...new Set(writesIn(sim))].sort(), ["c1: service", ...marked]);
     });
 
     it("from-nothing goes from blank machines to a Deployment @long", async () => {

@@ -69,10 +69,9 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
     await terminal.run("npx --no-install pulumi-mke convert");
     terminal.omit("pulumi stack init");
     await terminal.run("pulumi up");
-    assert.deepEqual(
-        writesIn(sim, start).sort(),
-        ["c1", "c2", "c3", "w1"].map((name) => `${name}: write-file`),
-    );
+    const seal = ["c1: service", "c1: write-file", "c1: write-file"];
+    const markers = ["c1", "c2", "c3", "w1"].map((name) => `${name}: write-file`);
+    assert.deepEqual(writesIn(sim, start).sort(), [...seal, ...markers]);
 
     const edit = (changes: readonly string[]): void =>
         writeFileSync("index.ts", changes.reduce(applyDiff, readFileSync("index.ts", "utf8")));

@@ -186,9 +186,11 @@ describeScenes("a transient error", __filename, [
             : "does not end a rollback if its restart loses the connection",
         start: START,
         async play(scene) {
-            const rereads = (): number => count(scene, (event) => serviceActionOf(event) === "reread");
+            const isReread: Matcher = (event) => serviceActionOf(event) === "reread";
+            const rereadsOfAdoption = count(scene, isReread);
+            const rereads = (): number => count(scene, isReread) - rereadsOfAdoption;
             scene.once(
-                (event) => serviceActionOf(event) === "reread" && rereads() === 2,
+                (event) => isReread(event) && rereads() === 2,
                 () => {
                     failOnce(scene, request(/^c1 service$/), "dropped");
                     if (isPeerDown) scene.sim.getHost("c3").powerOff();

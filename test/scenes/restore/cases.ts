@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
@@ -235,6 +236,25 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await site.refresh();
             await site.up(["c1", "c2"], program);
             assert.deepEqual(differences(site.sim, hosts), []);
+        },
+    },
+    {
+        title: "works on another tool's first controller, which its adoption has sealed @long",
+        async play(site, recovery) {
+            const { sim } = site;
+            sim.bootstrapController("c1");
+            sim.addJoinedNode("c2", "controller+worker");
+            await site.up(["c1", "c2"], { bootstrap: false });
+            assert.equal(sim.getHost("c1").units.installed?.flag("token-file"), "/etc/k0s/k0stoken");
+            await site.up(THREE, { bootstrap: false });
+            const holder = THREE.find((name) => sim.getHost(name).files.list(BACKUP_DIRECTORY).length > 0);
+            recovery.fetchBackup(holder);
+            for (const name of THREE) sim.getHost(name).stopService();
+            await site.wait();
+            await recovery.restore({ hosts: THREE, on: "c1" });
+            await site.refresh();
+            await site.up(THREE, { bootstrap: false });
+            assert.deepEqual(differences(sim, THREE), []);
         },
     },
     {

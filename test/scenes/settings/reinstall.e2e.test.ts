@@ -135,10 +135,11 @@ async function adopted(scene: EndToEndScene, controllers: readonly string[]): Pr
             await scene.program(controllers, [], { ...more, ...forControllers, allowStrandedWorkers: true })();
             await scene.program([], ["w1"], more)();
         };
-    const commands = (): unknown => all.map((name) => sim.getHost(name).units.installed?.command);
+    const commands = (): unknown =>
+        all.map((name) => sim.getHost(name).units.installed?.command.replace(/ --token-file=\S+$/, ""));
     const found = commands();
     await engine.up(program({}));
-    assert.deepEqual(commands(), found, "adoption changes no service");
+    assert.deepEqual(commands(), found, "adoption changes no service, except to seal c1");
     return program;
 }
 

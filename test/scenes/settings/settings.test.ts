@@ -213,6 +213,19 @@ describeScenes("changed k0s settings", __filename, [
             assert.deepEqual([configsOf(scene), storedDrift(scene)], [before, []]);
         },
     },
+    {
+        title: "a setting is undone on a first controller that the same update has sealed @long",
+        start: THREE,
+        async play(scene) {
+            deployUnderC3(scene);
+            const unit = scene.sim.getHost("c1").units.installed ?? assert.fail("c1 has no service");
+            unit.writeFile(unit.args.filter((arg) => !arg.startsWith("--token-file")));
+            unit.reload();
+            const errors = await scene.tryUp({ ...BAD_DNS, all: { installFlags: ["--debug=true"] } });
+            assert.match(errors, /restored on c3, c1, c2, and the cluster works again/);
+            assert.deepEqual([unit.flag("debug"), unit.flag("token-file")], [undefined, "/etc/k0s/k0stoken"]);
+        },
+    },
     ...[3, 5].map((count) => ({
         title: `the retry of a run that was killed at its restart number ${count} undoes the setting that breaks DNS`,
         start: THREE,

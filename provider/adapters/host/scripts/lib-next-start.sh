@@ -132,6 +132,22 @@ check_keys() {
     done
 }
 
+# Finds a join token that is not in a token file. The running k0s also shows a variable that no file of the service sets.
+check_token_source() {
+    case $command in
+    *--token-file*) return 0 ;;
+    *[\ \"\']'(cut)'*) emit start-token argument && return 0 ;;
+    esac
+    # shellcheck disable=SC2086 # lists of paths, and systemd expands patterns too
+    files=$(sed -n 's/^[[:space:]]*EnvironmentFile *= *-*//p' $unit_files /dev/null 2>/dev/null) || true
+    for file in $unit_files $files /etc/conf.d/k0scontroller ${pid:+/proc/$pid/environ}; do
+        [ -f "$file" ] || continue
+        tr '\0' '\n' <"$file" | grep -v '^[[:space:]]*#' | grep -q -E "K0S_TOKEN *= *[\"']?[^\"' ]" || continue
+        emit start-token variable
+        return 0
+    done 2>/dev/null
+}
+
 next_start() {
     [ -n "$unit" ] || return 0
     NEWLINE='
@@ -146,4 +162,5 @@ next_start() {
     [ "$unit" = controller ] || return 0
     check_config
     check_keys
+    check_token_source
 }

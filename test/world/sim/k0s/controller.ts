@@ -1,6 +1,7 @@
 /** A simulated `k0s controller` process: bootstrap, join, restart and leave. */
 import { etcdQuotaOf } from "../../../../provider/model/settings/etcd-quota";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
+import { isOlder } from "../../../../provider/model/versions/k0s-version";
 import { canonicalAddress, PORTS } from "../model/address";
 import { EtcdError, type EtcdMember, type EtcdProcess, GRPC } from "../model/etcd";
 import type { ConnectionHandler } from "../model/host";
@@ -92,12 +93,18 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     protected startComponents(): void {
         const problem = configProblem(this.host, this.config);
         if (problem !== undefined) return this.crashSoon(`Error: invalid node config: ${problem}`);
-        const { dataDir, tokenFile } = this.config;
+        const { dataDir, tokenFile, version } = this.config;
+        const variable = isOlder(version, "v1.35.1+k0s.0") ? undefined : this.unit.tokenVariable;
+        const inlineToken = this.unit.tokenArgument ?? variable;
+        if ([this.unit.tokenArgument, variable, tokenFile].filter(Boolean).length > 1)
+            return this.crashSoon("Error: more than one source of the join token");
         if (dataFiles.hasEmptyDatabase(this.host, dataDir)) return this.startWithEmptyDatabase();
         const data = dataFiles.readEtcdData(this.host, dataDir);
         if (data !== undefined) return this.restart(data.clusterId, BigInt(`0x${data.memberId}`));
-        const token = this.readTokenFile();
-        if (tokenFile === undefined) return this.bootstrap();
+        // See docs/development/observed.md 8.
+        const countsAsJoined = isOlder(version, "v1.30.5+k0s.0") && this.host.files.exists(`${dataDir}/pki/ca.key`);
+        if (countsAsJoined || (inlineToken ?? tokenFile) === undefined) return this.bootstrap();
+        const token = inlineToken ?? this.readTokenFile();
         if (token === undefined) {
             return this.crashSoon(
                 `Error: token file "${tokenFile}" not found: obtain a new token via "k0s token create"`,

@@ -71,6 +71,22 @@ export class Unit {
         return this.args.find((arg) => arg.startsWith(prefix))?.slice(prefix.length);
     }
 
+    /** A join token that is passed as the command's operand. */
+    get tokenArgument(): string | undefined {
+        return this.args.slice(2).find((arg) => /^[\w+/=]{200,}$/.test(arg));
+    }
+
+    /** `K0S_TOKEN`, from the unit, its drop-ins or their environment files. */
+    get tokenVariable(): string | undefined {
+        const read = (paths: string[]): string => paths.map((path) => this.host.files.text(path) ?? "").join("\n");
+        const unit = read([
+            this.file,
+            ...this.host.files.list(`${this.file}.d`).map((name) => `${this.file}.d/${name}`),
+        ]);
+        const files = read([...unit.matchAll(/^EnvironmentFile=-?(\S+)$/gm)].map(([, path = ""]) => path));
+        return /^(?:Environment="?)?K0S_TOKEN=["']?([^"'\s]+)/m.exec(`${unit}\n${files}`)?.[1];
+    }
+
     start(): void {
         if (this.active === "active") return;
         this.restartTimer?.cancel();

@@ -40,12 +40,18 @@ export function nextStartFacts({ files, units }: SimHost, dataDir: string): Fact
         "start-pid": daemon?.pid,
         "start-fault": faults,
         "start-config-newer": isConfigNewer ? "yes" : undefined,
+        "start-token": otherTokenSource(unit),
         "start-version": content === undefined || isRunningFile ? undefined : (version ?? ""),
         "running-command-b64":
             runningCommand === unit.command
                 ? undefined
                 : runningCommand && Buffer.from(runningCommand).toString("base64"),
     };
+}
+
+function otherTokenSource(unit: Unit): string | undefined {
+    if (unit.name !== "k0scontroller" || unit.command.includes("--token-file")) return undefined;
+    return (unit.tokenArgument && "argument") ?? (unit.tokenVariable && "variable");
 }
 
 function unitFaults({ host, file, command }: Unit): string[] {
