@@ -1,6 +1,7 @@
 /** Which images a successor pulls before a drain, and what the kubelet's report means. */
 import type { PodImage, WaitingContainer } from "../../model/drains/pod-start";
 import type { ObservedWorkload, WorkloadPod } from "../../model/drains/workloads";
+import { hasJustBecomeUnready } from "../health/glitches";
 import { hasPullError, isUndecided } from "./pod-start";
 import { readyPods } from "./recovery";
 import { sharesClaim } from "./replicas";
@@ -11,18 +12,21 @@ export const PULL_IDLE_MS = 60_000;
 
 /**
  * The Ready pods whose eviction leaves their awaited workload without a Ready replica. Of several replicas, the drain
- * keeps one until another is Ready elsewhere, unless they share a claim.
+ * keeps one until another is Ready elsewhere, unless they share a claim. If none is Ready, those that were Ready a
+ * moment ago count.
  */
 export function selectLastReplicas(
     awaited: readonly ObservedWorkload[],
     evictable: readonly WorkloadPod[],
     settings: RuleSettings,
+    now: number,
 ): WorkloadPod[] {
     const isEvicted = (pod: WorkloadPod): boolean =>
         evictable.some(({ uid }) => uid === pod.uid) && treatmentOf(settings, pod).pods === "evict";
     return awaited.flatMap((workload) => {
-        const ready = readyPods(workload);
-        const goesDown = workload.ready > 0 && ready.every(isEvicted) && (ready.length === 1 || sharesClaim(workload));
+        const ready =
+            workload.ready > 0 ? readyPods(workload) : workload.pods.filter((pod) => hasJustBecomeUnready(pod, now));
+        const goesDown = ready.every(isEvicted) && (ready.length === 1 || sharesClaim(workload));
         return goesDown ? ready : [];
     });
 }

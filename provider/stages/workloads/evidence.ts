@@ -46,14 +46,17 @@ export async function listEvictablePods(kube: Kube, nodeName: string, settings: 
 }
 
 /** A pod that is not Ready counts for less in the checks, so one that was Ready a moment ago gets time to recover. */
-export async function awaitSteadyPods(
+export function awaitSteadyPods(
     { cluster: { kube }, inputs, nodeName }: Operation,
     stage: string,
-): Promise<void> {
-    await sampleUntilLasting(
+): Promise<readonly WorkloadPod[]> {
+    return sampleUntilLasting(
         { stage, deadline: Deadline.afterSeconds(inputs.timeouts.api / 2), isReversible: true },
-        async () => (await kube.workloads.podsOn(nodeName)).find((pod) => hasJustBecomeUnready(pod, kube.now())),
-        (pod) => pod && `${qualifiedName(pod)} has only just become unready`,
+        () => kube.workloads.podsOn(nodeName),
+        (pods) => {
+            const pod = pods.find((one) => hasJustBecomeUnready(one, kube.now()));
+            return pod && `${qualifiedName(pod)} has only just become unready`;
+        },
     );
 }
 

@@ -5,8 +5,9 @@ import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { type PodImage, PULL_LABEL, type PullSpec } from "../../model/drains/pod-start";
 import { qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
+import { podsToEvict } from "../node/drain-round";
 import type { Operation } from "../operation";
-import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
+import { awaitSteadyPods, readAwaitedWorkloads } from "./evidence";
 import { FitReader } from "./fit-reader";
 import { remainingOf, runSuccessorsOf } from "./leaving-nodes";
 import { plannedMovesOf } from "./record-workloads";
@@ -19,12 +20,12 @@ export interface PlannedPull {
     readonly spec: PullSpec;
 }
 
-export async function planPulls(operation: Operation): Promise<PlannedPull[]> {
-    const { cluster, inputs, nodeName } = operation;
+export async function planPulls(operation: Operation, stage: string): Promise<PlannedPull[]> {
+    const { cluster, inputs } = operation;
     const { kube } = cluster;
-    const evictable = await listEvictablePods(kube, nodeName, inputs.drain);
+    const evictable = podsToEvict(await awaitSteadyPods(operation, stage), inputs.drain);
     const awaited = await readAwaitedWorkloads(kube, evictable, inputs.drain, { isRemoval: true });
-    const pods = selectLastReplicas(awaited, evictable, inputs.drain);
+    const pods = selectLastReplicas(awaited, evictable, inputs.drain, kube.now());
     if (pods.length === 0) return [];
     const [nodes, budgets] = await Promise.all([kube.nodes(), kube.disruptionBudgets()]);
     const successors = remainingOf(operation, runSuccessorsOf(operation, nodes));

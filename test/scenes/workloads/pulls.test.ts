@@ -124,6 +124,23 @@ describeScenes("pulling images before a drain", __filename, [
         },
     })),
     {
+        title: "still evicts nothing if the pod fails its probe just as the images are chosen",
+        start: { ...start, all: { drain: { timeout: 30 } } },
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            scene.sim.getHost("w3").missingImages.add("db");
+            await scene.wait(120);
+            // The check of the successors reads the DaemonSets, and comes right before the choice.
+            scene.sim.world.requests.intercept(({ what }) => {
+                if (what === "GET /apis/apps/v1/daemonsets")
+                    for (const pod of db.pods) scene.apps.failReadiness(db, pod, 10);
+                return undefined;
+            });
+            assert.match(await scene.tryUp(REPLACED), /w3 cannot pull the images of 1 pod/);
+            assert.deepEqual(scene.sim.events.filter(isEviction), []);
+        },
+    },
+    {
         title: "only warns under the waiver that its error names",
         start: { ...start, all: { drain: { timeout: 30 } } },
         async play(scene) {
