@@ -1,4 +1,4 @@
-import { CancelledError, MkeError, reasonOf } from "./errors";
+import { isFailure, type MkeError, reasonOf } from "./errors";
 import type { Log } from "./log";
 
 /** Awaits information that an operation can do without. Returns undefined if the host or server fails to provide it. */
@@ -6,7 +6,7 @@ export async function bestEffort<T>(call: Promise<T>, onFailure?: (error: MkeErr
     try {
         return await call;
     } catch (error) {
-        if (!(error instanceof MkeError) || error instanceof CancelledError) throw error;
+        if (!isFailure(error) || isFailure(error, "cancelled")) throw error;
         onFailure?.(error);
         return undefined;
     }

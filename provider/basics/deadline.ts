@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
-import { type Advice, LockError, MkeError, quoteOf, reasonOf, TimeoutError } from "./errors";
+import { type Advice, isFailure, MAY_PASS, quoteOf, reasonOf, TimeoutError } from "./errors";
 import { withoutWaiting } from "./retry-scope";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
@@ -97,8 +97,7 @@ export type PollResult<T> =
     { readonly done: T } | { readonly pendingReason: string; readonly topic?: Topic | undefined };
 
 /**
- * Polls until the result is `done`. A retryable error counts as "not yet". A LockError (the cluster lock was lost) or a
- * non-retryable error aborts the wait.
+ * Polls until the result is `done`. A failure that `MAY_PASS` counts as "not yet". Any other error aborts the wait.
  *
  * The timeout error reports the last `pendingReason`, followed by the latest poll error since then. An error that
  * arrives after the deadline is not appended, because the deadline probably cut that poll short.
@@ -173,20 +172,16 @@ async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResu
     try {
         return await poll();
     } catch (error) {
-        if (isRetryable(error)) return { failed: error };
+        if (isFailure(error, MAY_PASS)) return { failed: error };
         throw error;
     }
-}
-
-function isRetryable(error: unknown): boolean {
-    return (error as { retryable?: unknown } | null)?.retryable === true && !(error instanceof LockError);
 }
 
 function waitTimeoutError<T>(options: WaitOptions<T>, lastSeen: LastSeen): TimeoutError {
     const { stage, host, advice, topic = lastSeen.topic, timeoutsToRaise = [] } = options;
     const { status, failure } = lastSeen;
     // Without a status, `what` quotes the whole failure, including its advice.
-    const quoted = status === undefined && failure instanceof MkeError ? failure.details.timeoutsToRaise : undefined;
+    const quoted = status === undefined && isFailure(failure) ? failure.details.timeoutsToRaise : undefined;
     const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen)}`;
     return new TimeoutError({
         stage,

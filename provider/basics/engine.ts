@@ -10,7 +10,6 @@ const WATCH_INTERVAL = 5000;
 /** The Pulumi process that asked for this operation has ended; nothing new is started (safety.md 18). */
 export class EngineGoneError extends MkeError {
     readonly kind = "engine-gone";
-    readonly retryable = false;
 }
 
 /**

@@ -67,7 +67,7 @@ export interface ErrorDetails {
     /** The section of the runbook that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;
-    /** Overrides what `isTransient` derives from the error's class. */
+    /** Overrides what `isTransient` derives from the kind. Only the loops that repeat a call read it. */
     readonly isTransient?: boolean;
     /** The host is hardened, and the advice names the settings that it needs. Other hosts probably need them too. */
     readonly isHardened?: true;
@@ -123,12 +123,14 @@ export function recover<T, U>(
 
 export abstract class MkeError extends Error {
     abstract readonly kind: FailureKind;
-    /** True if repeating the step may succeed without any intervention. */
-    abstract readonly retryable: boolean;
 
     constructor(readonly details: ErrorDetails) {
         super(formatErrorMessage(details), { cause: details.cause });
         this.name = new.target.name;
+    }
+
+    get retryable(): boolean {
+        return isFailure(this, MAY_PASS, "lock");
     }
 
     get topic(): Topic | undefined {
@@ -168,7 +170,6 @@ export abstract class MkeError extends Error {
 /** The inputs are invalid, or conflict with the observed state. Nothing was changed. */
 export class InputError extends MkeError {
     readonly kind = "invalid-input";
-    readonly retryable = false;
 }
 
 /**
@@ -177,7 +178,6 @@ export class InputError extends MkeError {
  */
 export class RefusedError extends MkeError {
     readonly kind: (typeof REFUSAL)[number] = "refused";
-    readonly retryable = false;
 }
 
 /** The host has changed since it was probed, and nothing was installed yet. The operation plans again. */
@@ -193,38 +193,30 @@ export class CancelledError extends RefusedError {
 /** A file on the machine that runs Pulumi cannot be read or written. */
 export class LocalFileError extends MkeError {
     readonly kind = "local-file";
-    readonly retryable = false;
 }
 
 /** The address now leads to a different machine than the operation was planned for. That machine was not changed. */
 export class OtherMachineError extends MkeError {
     readonly kind = "other-machine";
-    readonly retryable = false;
 }
+
+export type ConnectionDetails = ErrorDetails & {
+    readonly kind?: (typeof NO_CONNECTION)[number];
+    readonly retryable?: false;
+    readonly refused?: boolean;
+};
 
 /** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
     readonly kind: (typeof NO_CONNECTION)[number];
-    readonly retryable: boolean;
-    /**
-     * The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that.
-     */
-    readonly refused: boolean;
-    /** An established SSH connection has ended, so the outcome of its command is unknown. */
-    readonly dropped: boolean;
 
-    constructor(details: ErrorDetails & Partial<Pick<ConnectionError, "retryable" | "refused" | "dropped">>) {
+    constructor({ kind = "no-response", retryable, refused, ...details }: ConnectionDetails) {
         super(details);
-        this.retryable = details.retryable ?? true;
-        this.refused = details.refused ?? false;
-        this.dropped = details.dropped ?? false;
-        this.kind = !this.retryable
-            ? "no-access"
-            : this.refused
-              ? "port-closed"
-              : this.dropped
-                ? "dropped"
-                : "no-response";
+        this.kind = retryable === false ? "no-access" : refused === true ? "port-closed" : kind;
+    }
+
+    get refused(): boolean {
+        return this.kind === "port-closed";
     }
 }
 
@@ -250,8 +242,6 @@ export const BASTION_FORWARDING_ADVICE: Advice = [
 
 /** Unlike other connection errors, this is a finding about the host, which does respond. */
 export class ForwardingForbiddenError extends ConnectionError {
-    override readonly kind = "no-forwarding";
-
     constructor(details: Omit<ErrorDetails, "what"> & Partial<Pick<ErrorDetails, "what">>) {
         const what = "its SSH server forbids port forwarding";
         super({
@@ -259,7 +249,7 @@ export class ForwardingForbiddenError extends ConnectionError {
             advice: [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE],
             ...details,
             isHardened: true,
-            retryable: false,
+            kind: "no-forwarding",
         });
     }
 
@@ -272,56 +262,44 @@ export class ForwardingForbiddenError extends ConnectionError {
 
 /** The host's key does not match `hostKey`. This is never retried or bypassed. */
 export class HostKeyError extends ConnectionError {
-    override readonly kind = "host-key";
-
     constructor(details: ErrorDetails) {
-        super({ ...details, retryable: false });
+        super({ ...details, kind: "host-key" });
     }
 }
 
 /** A remote command failed, or its output cannot be parsed. */
 export class CommandError extends MkeError {
     readonly kind = "command-failed";
-    readonly retryable: boolean;
-
-    constructor(details: ErrorDetails & { readonly retryable?: boolean }) {
-        super(details);
-        this.retryable = details.retryable ?? false;
-    }
 }
+
+type ApiDetails = ErrorDetails & { readonly kind?: ApiError["kind"]; readonly code?: number | undefined };
 
 /** The Kubernetes API, etcd or a registry returned an error. */
 export class ApiError extends MkeError {
     readonly kind: (typeof API_ERROR)[number];
-    readonly retryable: boolean;
     /** The HTTP status or gRPC code, if any. */
     readonly code: number | undefined;
 
-    constructor(details: ErrorDetails & { readonly code?: number | undefined; readonly retryable?: boolean }) {
+    constructor({ kind = "api-rejected", code, ...details }: ApiDetails) {
         super(details);
-        this.code = details.code;
-        this.retryable = details.retryable ?? false;
-        this.kind = !this.retryable ? "api-rejected" : details.isTransient === false ? "api-broken" : "api-busy";
+        this.kind = kind;
+        this.code = code;
     }
 }
 
 /** A wait timed out. `what` describes the last observed state. */
 export class TimeoutError extends MkeError {
     readonly kind = "timeout";
-    readonly retryable = true;
 }
 
 /** Another operation holds the lock, or this operation has lost it. */
 export class LockError extends MkeError {
     readonly kind = "lock";
-    readonly retryable = true;
 }
 
 /** True if the error says nothing about the host or the cluster unless it lasts (basics/retry.ts). */
 export function isTransient(error: unknown): error is MkeError {
-    if (!(error instanceof MkeError)) return false;
-    const isFailedCall = error instanceof ConnectionError || error instanceof ApiError;
-    return error.details.isTransient ?? (isFailedCall && error.retryable);
+    return isFailure(error) && (error.details.isTransient ?? isFailure(error, UNREACHABLE, "api-busy"));
 }
 
 /** Searches `error` and its causes for one with `isHardened`. */
@@ -330,8 +308,8 @@ export function findHardenedHostError(error: unknown): MkeError | undefined {
     return error instanceof Error ? findHardenedHostError(error.cause) : undefined;
 }
 
-export function isDropped(error: unknown): error is ConnectionError {
-    return error instanceof ConnectionError && error.dropped;
+export function isDropped(error: unknown): error is Failure<"dropped"> {
+    return isFailure(error, "dropped");
 }
 
 /** The message of any thrown value. Note that a parser's message may quote its input. */

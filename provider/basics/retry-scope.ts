@@ -1,6 +1,6 @@
 /** The async context in which the reconcile loop states whether an operation's calls may wait for an outage to end. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { ConnectionError, isDropped } from "./errors";
+import { ConnectionError, isDropped, type MkeError } from "./errors";
 import type { Log } from "./log";
 import type { RetryWindow } from "./retry-window";
 
@@ -13,7 +13,7 @@ export interface RetryScope {
     /** True if the operation can start over through another controller, which is faster than waiting for a lost one. */
     readonly canStartOver: () => boolean;
     /** The user's commands whose outcome is unknown, each with the error that hid it. */
-    readonly interruptedCommands: Map<string, ConnectionError>;
+    readonly interruptedCommands: Map<string, MkeError>;
 }
 
 interface RetryContext {
@@ -49,7 +49,7 @@ export function currentRetryContext(): RetryContext | undefined {
 export async function unlessInterrupted<T>(key: string, run: () => Promise<T>): Promise<T> {
     const interrupted = contexts.getStore()?.scope.interruptedCommands;
     const earlier = interrupted?.get(key);
-    if (earlier !== undefined) throw new ConnectionError({ ...earlier.details, retryable: false });
+    if (earlier !== undefined) throw new ConnectionError({ ...earlier.details, kind: "no-access" });
     try {
         return await run();
     } catch (error) {

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Deadline } from "./deadline";
 import { requireEngine } from "./engine";
-import { ConnectionError, isDropped, isTransient, type MkeError, reasonOf } from "./errors";
+import { isDropped, isFailure, isTransient, type MkeError, NO_CONNECTION, reasonOf } from "./errors";
 import { logThrottle } from "./progress";
 import { currentRetryContext, type RetryScope, withReconnectLimit } from "./retry-scope";
 import { RETRY_TIMING } from "./retry-window";
@@ -61,7 +61,7 @@ export async function retrying<T>(call: () => Promise<T>, options: RetryOptions)
                 if (firstPause > 0) await sleep(firstPause);
                 continue;
             }
-            const hasOtherRoute = waits !== "always" && error instanceof ConnectionError && scope.canStartOver();
+            const hasOtherRoute = waits !== "always" && isFailure(error, NO_CONNECTION) && scope.canStartOver();
             if (waits === false || forbidsWaiting || scope.mayCauseOutage() || hasOtherRoute) throw error;
             wait ??= new OutageWait(scope, failingSince);
             if (!(await wait.pause(error, deadline))) throw error;

@@ -1,5 +1,5 @@
 import type { Deadline } from "./deadline";
-import { MkeError } from "./errors";
+import { isFailure, type MkeError } from "./errors";
 
 /** Milliseconds. Timers can fire slightly before the deadline they were set for. */
 const TIMER_SLACK = 20;
@@ -9,7 +9,7 @@ const TIMER_SLACK = 20;
  * checks the clock, not the error's class, because adapters may report a timeout as a connection or API error.
  */
 export function withDeadlineAdvice(error: unknown, { input, remaining }: Deadline): unknown {
-    const hasTimedOut = error instanceof MkeError && input !== undefined && remaining <= TIMER_SLACK;
+    const hasTimedOut = isFailure(error) && input !== undefined && remaining <= TIMER_SLACK;
     return hasTimedOut ? withTimeoutInputAdvice(error, input) : error;
 }
 

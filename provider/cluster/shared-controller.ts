@@ -333,6 +333,7 @@ function isWithinAge(timestamp: number, milliseconds: number): boolean {
 }
 
 function classifySshError(error: unknown): unknown {
-    const isUnreachable = isFailure(error, UNREACHABLE, NO_ACCESS);
-    return isUnreachable ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
+    if (!isFailure(error, UNREACHABLE, NO_ACCESS)) return error;
+    const kind = isFailure(error, UNREACHABLE) ? error.kind : "no-access";
+    return new AwayError({ ...error.details, kind, cause: error });
 }

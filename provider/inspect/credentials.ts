@@ -48,7 +48,7 @@ export async function getOrIssueCredentials(
         stage: "storing a client certificate",
         host: helperController.address,
         what: `another client changed the certificate in etcd during each of ${MAX_STORE_ATTEMPTS} attempts`,
-        retryable: true,
+        kind: "api-busy",
     });
 }
 

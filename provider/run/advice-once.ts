@@ -20,5 +20,5 @@ export function withAdviceOnce(run: Run, output: "log" | "error", error: MkeErro
     );
     const { stage, host, what } = cause.details;
     const pointer = output === "error" ? SEE_OTHER_ERROR : undefined;
-    return new ConnectionError({ stage, host, what, advice: [pointer, advice], retryable: false, cause });
+    return new ConnectionError({ stage, host, what, advice: [pointer, advice], kind: "no-access", cause });
 }

@@ -56,9 +56,8 @@ describe("waiting for a state", () => {
         await assert.rejects(wait(looks(new Error("a mistake"))), /a mistake/);
     });
 
-    it("ends at once with a lock that is lost, although the operation may be tried again", async () => {
+    it("ends at once with a lock that is lost", async () => {
         const lost = new LockError({ stage: "holding the lock", what: "it is held by somebody else now" });
-        assert.equal(lost.retryable, true);
         const poll = looks(lost, { done: "there" });
         await assert.rejects(wait(poll), lost);
         assert.equal(poll.count(), 1);
@@ -66,7 +65,7 @@ describe("waiting for a state", () => {
 
     it("fails at the deadline with what was seen last, and may be tried again", async () => {
         await assert.rejects(wait(looks({ pendingReason: "a learner" }), 0), (error: Error) => {
-            assert.ok(error instanceof TimeoutError && error.retryable);
+            assert.ok(error instanceof TimeoutError);
             assert.equal(error.message, "waiting on 10.0.0.3: gave up waiting; last seen: a learner");
             return true;
         });

@@ -72,7 +72,7 @@ describe("a provider process", () => {
         });
         const log = textLog((text) => void lines.push(text));
         await assert.rejects(drain({ inputs, log }), (error: Error) => {
-            assert.ok(error instanceof EngineGoneError && !error.retryable);
+            assert.ok(error instanceof EngineGoneError);
             assert.match(error.message, /^draining: not started, because the Pulumi CLI/);
             return true;
         });

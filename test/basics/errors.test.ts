@@ -9,9 +9,13 @@ import {
     ConnectionError,
     HostKeyError,
     InputError,
+    isFailure,
     LockError,
+    NO_ACCESS,
+    recover,
+    UNREACHABLE,
 } from "../../provider/basics/errors";
-import { MkeError, messageOf, RefusedError, TimeoutError, nothingChangedNote } from "../../provider/basics/errors";
+import { messageOf, RefusedError, TimeoutError, nothingChangedNote } from "../../provider/basics/errors";
 import { root } from "../world/support/root";
 
 const details = { stage: "joining etcd", host: "10.0.0.3", what: "k0s does not stay up" };
@@ -75,40 +79,32 @@ describe("an error's message", () => {
     });
 });
 
-describe("whether a failure is retryable", () => {
-    it("is a property of the error", () => {
-        const retryable = [
-            new InputError(details),
-            new RefusedError(details),
-            new ConnectionError(details),
-            new HostKeyError(details),
-            new CommandError(details),
-            new ApiError(details),
-            new TimeoutError(details),
-            new LockError(details),
-        ].map((error) => [error.name, error.retryable]);
-        assert.deepEqual(Object.fromEntries(retryable), {
-            InputError: false,
-            RefusedError: false,
-            ConnectionError: true,
-            HostKeyError: false,
-            CommandError: false,
-            ApiError: false,
-            TimeoutError: true,
-            LockError: true,
-        });
+describe("the kind of a failure", () => {
+    it("selects the failure, alone or in a set, and never selects a bug", () => {
+        const closed = new ConnectionError({ ...details, kind: "port-closed" });
+        assert.deepEqual(
+            [isFailure(closed), isFailure(closed, "timeout", UNREACHABLE), isFailure(closed, "dropped", NO_ACCESS)],
+            [true, true, false],
+        );
+        assert.equal(isFailure(Object.assign(new TypeError("a bug"), { kind: "timeout" }), "timeout"), false);
     });
 
-    it("can be set when the error is created", () => {
-        assert.equal(new ConnectionError({ ...details, retryable: false }).retryable, false);
-        assert.equal(new CommandError({ ...details, retryable: true }).retryable, true);
-        assert.equal(new ApiError({ ...details, retryable: true, code: 500 }).retryable, true);
+    it("survives added advice, but does not pass to an error that reuses the details", () => {
+        const closed = new ConnectionError({ ...details, kind: "port-closed" });
+        assert.equal(closed.withAddedAdvice("Start it.").kind, "port-closed");
+        assert.equal(new ConnectionError(closed.details).kind, "no-response");
     });
 
-    it("is always false for a host key mismatch", () => {
-        const said = { ...details, retryable: true };
-        assert.equal(new HostKeyError(said).retryable, false);
-        assert.ok(new HostKeyError(said) instanceof ConnectionError && new HostKeyError(said) instanceof MkeError);
+    it("lets `recover` answer for the named kinds only", async () => {
+        const answer = (error: Error): Promise<string> => recover(Promise.reject(error), ["timeout"], () => "slow");
+        assert.equal(await answer(new TimeoutError(details)), "slow");
+        for (const error of [new LockError(details), new TypeError("a bug")])
+            await assert.rejects(answer(error), error);
+    });
+
+    it("is always `host-key` for a host key mismatch", () => {
+        const said = { ...details, kind: "no-response" };
+        assert.equal(new HostKeyError(said).kind, "host-key");
     });
 
     it("is stored with the cause and the API's code", () => {

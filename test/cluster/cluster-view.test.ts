@@ -3,7 +3,7 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { describe, it } from "mocha";
 import type { Kube, LeaseObject } from "../../provider/adapters/kube";
 import { Deadline } from "../../provider/basics/deadline";
-import { ApiError, ConnectionError, type MkeError, TimeoutError } from "../../provider/basics/errors";
+import { ApiError, isFailure, type MkeError, TimeoutError, UNREACHABLE } from "../../provider/basics/errors";
 import type { ControlNodeObject, HelperFacts, Member, NodeObject } from "../../provider/model/cluster";
 import { apiAddresses, hostOf, readCluster, type ViewOptions } from "../../provider/cluster/cluster-view";
 import type { ClusterConnection } from "../../provider/cluster/controller";
@@ -237,7 +237,7 @@ describe("the view of a cluster", () => {
     });
 
     it("fails when the helper's etcd has no majority", async () => {
-        const noLeader = new ApiError({ stage: "asking etcd", what: "no leader", retryable: true });
+        const noLeader = new ApiError({ stage: "asking etcd", what: "no leader", kind: "api-busy" });
         await assert.rejects(look({ etcd: fakeEtcd({ members: () => Promise.reject(noLeader) }) }), noLeader);
     });
 
@@ -248,8 +248,7 @@ describe("the view of a cluster", () => {
         ] as const) {
             await assert.rejects(
                 look({ etcd: fakeEtcd({ members: async () => ({ clusterId, members }) }) }),
-                (error: MkeError) =>
-                    error instanceof ConnectionError && error.retryable && /not in the list/.test(error.message),
+                (error: MkeError) => isFailure(error, UNREACHABLE) && /not in the list/.test(error.message),
             );
         }
     });

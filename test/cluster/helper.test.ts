@@ -5,7 +5,7 @@ import { textLog } from "../../provider/basics/log";
 import type { Etcd } from "../../provider/adapters/etcd";
 import { Deadline } from "../../provider/basics/deadline";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
-import { ConnectionError, RefusedError, TimeoutError } from "../../provider/basics/errors";
+import { ConnectionError, isFailure, RefusedError, TimeoutError, UNREACHABLE } from "../../provider/basics/errors";
 import type { ControllerClientFactory } from "../../provider/cluster/controller";
 import { REMOVED_ANNOTATION } from "../../provider/cluster/removed-controllers";
 import { registeredNodeName } from "../../provider/model/host";
@@ -264,7 +264,7 @@ describe("finding a helper controller", () => {
 
     it("uses the only member as its own helper once the cluster has recorded the other's removal", async () => {
         const idle: Machine = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
-        const nobody = new ConnectionError({ stage: "connecting", what: "Connection refused", refused: true });
+        const nobody = new ConnectionError({ stage: "connecting", what: "Connection refused", kind: "port-closed" });
         const withoutEtcd: Machine = { etcd: { status: () => Promise.reject(nobody) } };
         const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         const removed = { addresses: ["10.0.0.1"], memberId: "1", etcdClusterId: "def" };
@@ -360,7 +360,7 @@ describe("finding a helper controller", () => {
             target: "10.0.0.2x",
         };
         await assert.rejects(connect(machines, more), (error: ConnectionError) => {
-            assert.ok(error instanceof ConnectionError && error.retryable);
+            assert.ok(isFailure(error, UNREACHABLE));
             assert.match(
                 error.message,
                 /10\.0\.0\.1: connecting on.*\n {2}10\.0\.0\.2: no controller.*\nName a running/,
@@ -399,7 +399,7 @@ describe("finding a helper controller", () => {
                 { candidates: [], targetAsHelper: address(1) },
             ]) {
                 await assert.rejects(connect(machines, more), (error: RefusedError) => {
-                    assert.ok(error instanceof RefusedError && !error.retryable);
+                    assert.ok(error instanceof RefusedError);
                     assert.match(error.message, reason);
                     assert.match(error.message, /Runbook: .*#storage$/);
                     return true;

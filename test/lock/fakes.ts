@@ -137,4 +137,4 @@ export class FakeLeases {
     }
 }
 
-export const apiAway = new ApiError({ stage: "asking", what: "503", code: 503, retryable: true });
+export const apiAway = new ApiError({ stage: "asking", what: "503", code: 503, kind: "api-busy" });

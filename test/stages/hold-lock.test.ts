@@ -5,7 +5,7 @@ import { requireLockHeld } from "../../provider/stages/hold-lock";
 import { buildOperation } from "../world/support/fake-operation";
 
 describe("proving the lock before going on", () => {
-    const away = new ApiError({ stage: "asking", what: "503", code: 503, retryable: true });
+    const away = new ApiError({ stage: "asking", what: "503", code: 503, kind: "api-busy" });
 
     it("waits out a brief API outage", async () => {
         let asked = 0;

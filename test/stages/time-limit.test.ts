@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline";
-import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
+import { ConnectionError, isFailure, TimeoutError } from "../../provider/basics/errors";
 import { type TimeLimit, stage, type StageContext, stageValue } from "../../provider/stages/stage";
 import { buildOperation } from "../world/support/fake-operation";
 import { withTimeouts } from "../world/support/stage-outcome";
@@ -28,8 +28,8 @@ describe("a stage that runs out of time", () => {
 
     it("keeps the class and properties of any error", async () => {
         await assert.rejects(
-            timeOut(RESET, new ConnectionError({ ...DETAILS, refused: true })),
-            (error) => error instanceof ConnectionError && error.refused && error.message.includes("timeouts.reset"),
+            timeOut(RESET, new ConnectionError({ ...DETAILS, kind: "port-closed" })),
+            (error) => isFailure(error, "port-closed") && error.message.includes("timeouts.reset"),
         );
     });
 

@@ -64,12 +64,13 @@ export function classifyEtcdError(host: string, callName: string, error: unknown
         return connectionError(host, callName, text, tunnelError ?? error);
     }
     const isPermanent = PERMANENT_MESSAGES.some((part) => text.includes(part));
+    const mayPass = code === UNAVAILABLE || TRANSIENT_MESSAGES.some((part) => text.includes(part));
     return new ApiError({
         stage: "asking etcd",
         host,
         what: `${callName}: ${text}`,
         code,
-        retryable: !isPermanent && (code === UNAVAILABLE || TRANSIENT_MESSAGES.some((part) => text.includes(part))),
+        kind: mayPass && !isPermanent ? "api-busy" : "api-rejected",
         advice: text.includes("not enough started members") ? TOO_FEW_MEMBERS_ADVICE : undefined,
         ...outOfSpaceAdvice(text),
         cause: error,

@@ -17,8 +17,8 @@ export interface Etcd {
     /** Formatted for messages, such as `NOSPACE on 2f3a…`. */
     alarms(): Promise<readonly string[]>;
     /**
-     * Returns `not-found` if the member was already removed. "unhealthy cluster" and "leader changed" are retryable
-     * errors.
+     * Returns `not-found` if the member was already removed. "unhealthy cluster" and "leader changed" are
+     * `api-busy` failures.
      */
     removeMember(id: bigint): Promise<"removed" | "not-found">;
     /** Must be called on the current leader. */

@@ -73,7 +73,7 @@ export class RootShell {
     }
 
     /**
-     * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError
+     * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a ConnectionError
      * if completion was not observed, in which case the script may or may not have run.
      */
     run(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptOutcome> {
@@ -208,7 +208,7 @@ export class RootShell {
                 stage,
                 host: this.host,
                 what: `the upload source ended early: ${content.errored.message}`,
-                dropped: isDropped(content.errored),
+                kind: isDropped(content.errored) ? "dropped" : "no-response",
                 cause: error,
             });
         }
@@ -341,7 +341,13 @@ export class RootShell {
             termination === undefined
                 ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
                 : undefined;
-        return new ConnectionError({ stage, host: this.host, what, advice, dropped: termination === undefined });
+        return new ConnectionError({
+            stage,
+            host: this.host,
+            what,
+            advice,
+            kind: termination === undefined ? "dropped" : "no-response",
+        });
     }
 }
 

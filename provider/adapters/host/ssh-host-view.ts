@@ -1,7 +1,15 @@
 import { isIP } from "node:net";
 import type { Duplex, Readable } from "node:stream";
 import { Deadline } from "../../basics/deadline";
-import { CommandError, ConnectionError, InputError, messageOf, TimeoutError, TunnelError } from "../../basics/errors";
+import {
+    CommandError,
+    InputError,
+    isFailure,
+    MAY_PASS,
+    messageOf,
+    NO_CONNECTION,
+    TunnelError,
+} from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
@@ -209,11 +217,9 @@ export abstract class SshHostView implements HostView {
 }
 
 function classifyForwardError(error: unknown): "refused" | "blocked" {
-    const isAboutPort = error instanceof ConnectionError || error instanceof TimeoutError;
-    if (!isAboutPort || error instanceof TunnelError) throw error;
+    if (!isFailure(error, NO_CONNECTION, "timeout") || error instanceof TunnelError) throw error;
     const message = messageOf(error);
     if (/refused/i.test(message)) return "refused";
-    const isForwardingForbidden = error instanceof ConnectionError && !error.retryable;
-    if (isForwardingForbidden) throw error;
+    if (!isFailure(error, MAY_PASS)) throw error;
     return "blocked";
 }

@@ -29,7 +29,7 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
         advice:
             "k0s writes it when a controller starts. Check `k0s status` on this host, or name another controller in " +
             "`cluster.controllers`.",
-        retryable: content === undefined,
+        kind: content === undefined ? "no-response" : "no-access",
     });
 }
 

@@ -34,7 +34,7 @@ export class KubeError extends ApiError {
         readonly reason: string,
         readonly causes: readonly StatusCause[],
     ) {
-        super({ ...details, code, retryable: isTransient(code) });
+        super({ ...details, code, kind: kindOf(code, reason) });
     }
 }
 
@@ -55,7 +55,6 @@ export function errorFromResponse(
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
         advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,
         ...outOfSpaceAdvice(reason),
-        ...(LASTING_REASON.test(reason) && { isTransient: false }),
     };
     return new KubeError(details, status, reason, causes);
 }
@@ -65,9 +64,10 @@ function rejectsCredentials(status: number, reason: string): boolean {
     return status === 401 || (status === 403 && /User ".*" cannot /.test(reason));
 }
 
-/** Includes 500, which the API server returns while etcd has no leader. */
-function isTransient(code: number): boolean {
-    return code === REQUEST_TIMEOUT || code === TOO_MANY_REQUESTS || code >= SERVER_ERROR;
+/** A 500 may pass, because the API server returns it while etcd has no leader. */
+function kindOf(code: number, reason: string): ApiError["kind"] {
+    if (code !== REQUEST_TIMEOUT && code !== TOO_MANY_REQUESTS && code < SERVER_ERROR) return "api-rejected";
+    return LASTING_REASON.test(reason) ? "api-broken" : "api-busy";
 }
 
 /** Parses a `Status` object. For any other body, the first line is the reason, and failed health checks are the causes. */

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Deadline } from "../../basics/deadline";
-import { ConnectionError, type MkeError } from "../../basics/errors";
+import { isFailure, type MkeError } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
 import { objectOrEmpty, parseJsonObject, type RawObject } from "../../model/raw-object";
 import { KubeError, NOT_FOUND, TOO_MANY_REQUESTS } from "./errors";
@@ -36,9 +36,7 @@ export function sendWithRetries(send: Send, request: HttpRequest, waits: boolean
 }
 
 function wasNotProcessed(error: MkeError): boolean {
-    return error instanceof KubeError
-        ? error.code === TOO_MANY_REQUESTS
-        : error instanceof ConnectionError && error.refused;
+    return error instanceof KubeError ? error.code === TOO_MANY_REQUESTS : isFailure(error, "port-closed");
 }
 
 /** How to tell whether a write was applied. With a `precondition`, the server does that. */

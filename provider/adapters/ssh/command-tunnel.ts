@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Duplex } from "node:stream";
 import { Deadline } from "../../basics/deadline";
-import { ConnectionError, isDropped, isTransient, TimeoutError, TunnelError } from "../../basics/errors";
+import { ConnectionError, isDropped, isFailure, isTransient, TunnelError, UNREACHABLE } from "../../basics/errors";
 import type { HostPort } from "../k0s/api-address";
 import { Relay } from "./relay";
 import { isRelayAddress, relayCommandLine } from "./relay-command";
@@ -61,9 +61,9 @@ export class CommandTunnel {
                 if (command !== undefined) return command;
             }
         } catch (error) {
-            if (!(error instanceof ConnectionError || error instanceof TimeoutError) || !error.retryable) throw error;
-            const details = { ...error.details, retryable: true, refused: false, dropped: isDropped(error) };
-            throw new TunnelError({ ...details, isTransient: isTransient(error) });
+            if (!isFailure(error, UNREACHABLE, "timeout")) throw error;
+            const kind = isDropped(error) ? "dropped" : "no-response";
+            throw new TunnelError({ ...error.details, kind, isTransient: isTransient(error) });
         }
     }
 

@@ -2,6 +2,7 @@ import { adviceToPaste } from "../../basics/message";
 import {
     adviceText,
     BASTION_FORWARDING_ADVICE,
+    type ConnectionDetails,
     ConnectionError,
     type ErrorDetails,
     InputError,
@@ -113,10 +114,7 @@ export class DialFailureDiagnoser {
         });
     }
 
-    connectionError(
-        what: string,
-        details: Partial<ErrorDetails> & { readonly retryable?: boolean } = {},
-    ): ConnectionError {
+    connectionError(what: string, details: Partial<ConnectionDetails> = {}): ConnectionError {
         return new ConnectionError({ stage: "connecting", host: this.host, what, ...details });
     }
 
@@ -126,7 +124,10 @@ export class DialFailureDiagnoser {
         if (kind === "not-started") return new InputError({ stage: "connecting", host: this.host, what, advice });
         // Still retried, because an old sshd gives the same reason for a name that it cannot resolve yet.
         const forwardingAdvice = what.includes("administratively prohibited") ? BASTION_FORWARDING_ADVICE : undefined;
-        return this.connectionError(what, { advice: [advice, forwardingAdvice], retryable: kind === "exited" });
+        return this.connectionError(what, {
+            advice: [advice, forwardingAdvice],
+            kind: kind === "exited" ? "no-response" : "no-access",
+        });
     }
 
     /** The host has responded, and has rejected every credential. */
@@ -141,7 +142,7 @@ export class DialFailureDiagnoser {
                 : `; the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
         const error = this.connectionError(
             `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})${promptNote}`,
-            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), retryable: false, isLoginRejected: true },
+            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), kind: "no-access", isLoginRejected: true },
         );
         return this.mayKeyBePending ? new LateKeyError(error.details) : error;
     }
@@ -162,14 +163,14 @@ export class DialFailureDiagnoser {
         });
     }
 
-    /** Not retryable, because the offered algorithms will not change. */
+    /** Another attempt cannot help, because the offered algorithms will not change. */
     private algorithmMismatchError(
         { what, setting }: { what: string; setting: string },
         cause: Error,
     ): ConnectionError {
         return this.connectionError(what, {
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
-            retryable: false,
+            kind: "no-access",
             cause,
         });
     }

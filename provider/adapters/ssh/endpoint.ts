@@ -2,9 +2,10 @@ import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import {
     BASTION_FORWARDING_ADVICE,
-    ConnectionError,
     ForwardingForbiddenError,
+    isFailure,
     type MkeError,
+    UNREACHABLE,
 } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
 import { connectDeadlineOf, retrying } from "../../basics/retry";
@@ -121,7 +122,7 @@ export class SshEndpoint {
         try {
             return await use(session);
         } catch (error) {
-            const isBroken = error instanceof ConnectionError && error.retryable && !connections.isSessionOpen(session);
+            const isBroken = isFailure(error, UNREACHABLE) && !connections.isSessionOpen(session);
             if (!isBroken) throw error;
             return use(await this.getSession(deadline, connections));
         }

@@ -23,12 +23,12 @@ export function pauseAfterRejection(rejections: number, remaining: number): numb
  * The host rejected a login, possibly because the key is not installed yet. The connection loop in dial.ts recognises
  * this class and may try again.
  *
- * `retryable` is false nevertheless, so that other callers do not mistake the rejection for an unreachable host. The
- * node of an unreachable host may be removed from the cluster as dead (safety.md 25).
+ * Its kind is `no-access` nevertheless, so that other callers do not mistake the rejection for an unreachable host.
+ * The node of an unreachable host may be removed from the cluster as dead (safety.md 25).
  */
 export class LateKeyError extends ConnectionError {
     constructor(details: ErrorDetails) {
-        super({ ...details, retryable: false });
+        super({ ...details, kind: "no-access" });
     }
 }
 

@@ -67,7 +67,8 @@ export class Relay {
         channel.destroy();
         const reason = networkFailureOf(this.output, this.target.host);
         if (reason === undefined) throw this.unusableError();
-        throw new ConnectionError({ ...this.context, what: reason, refused: reason === "Connection refused" });
+        const kind = reason === "Connection refused" ? "port-closed" : "no-response";
+        throw new ConnectionError({ ...this.context, what: reason, kind });
     }
 
     /** Reads up to the end of a line with the marker and one of `words`, and returns that word. */
@@ -103,7 +104,8 @@ export class Relay {
 
     private interruptedError(cause?: unknown): TunnelError {
         const what = cause === undefined ? "the tunnel's command was interrupted" : messageOf(cause);
-        return new TunnelError({ ...this.context, what, cause, dropped: cause === undefined || isDropped(cause) });
+        const kind = cause === undefined || isDropped(cause) ? "dropped" : "no-response";
+        return new TunnelError({ ...this.context, what, cause, kind });
     }
 
     private unusableError(exitCode?: number): ForwardingForbiddenError {

@@ -279,7 +279,7 @@ export class SshSession {
     }
 
     private connectionLostError(what: string): ConnectionError {
-        return new ConnectionError({ stage: "using the SSH connection", host: this.host, what, dropped: true });
+        return new ConnectionError({ stage: "using the SSH connection", host: this.host, what, kind: "dropped" });
     }
 
     private onChannelOpened(): void {
@@ -313,7 +313,7 @@ export class SshSession {
             host: this.host,
             what: `the server refused a session although no other session is open: ${messageOf(cause)}`,
             advice: "Set MaxSessions to 1 or more in sshd_config (the default is 10), and allow the user to run commands.",
-            retryable: false,
+            kind: "no-access",
             cause,
         });
     }
@@ -326,7 +326,10 @@ export class SshSession {
         return new ConnectionError({
             ...details,
             what: messageOf(error).replace("(SSH) Channel open failure: ", ""),
-            refused: reasonCodeOf(error) === CONNECT_FAILED && REFUSED.test(messageOf(error)),
+            kind:
+                reasonCodeOf(error) === CONNECT_FAILED && REFUSED.test(messageOf(error))
+                    ? "port-closed"
+                    : "no-response",
         });
     }
 }

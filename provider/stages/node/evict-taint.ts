@@ -109,5 +109,5 @@ export async function updateTaints(
         if (await kube.taintNode(nodeName, taints ?? node.taints, node.resourceVersion, annotations)) return;
     }
     const what = `Node ${nodeName} was modified by another client during each of ${MAX_ATTEMPTS} attempts`;
-    throw new ApiError({ stage, what, retryable: true });
+    throw new ApiError({ stage, what, kind: "api-busy" });
 }

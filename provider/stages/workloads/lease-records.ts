@@ -31,5 +31,5 @@ export async function writeLeaseRecord(
         ? kube.replaceLease({ ...existing, ...content })
         : kube.createLease({ namespace, name, holder: "", durationSeconds: 1, ...content }));
     if (savedLease === undefined)
-        throw new ApiError({ stage, what: `another client modified the Lease ${name}`, retryable: true });
+        throw new ApiError({ stage, what: `another client modified the Lease ${name}`, kind: "api-busy" });
 }

@@ -7,7 +7,14 @@ import { after, afterEach, before, describe, it } from "mocha";
 import { connectEtcd, openEtcd } from "../../../provider/adapters/etcd/client";
 import type { Etcd } from "../../../provider/adapters/etcd";
 import { Deadline, waitFor } from "../../../provider/basics/deadline";
-import { ApiError, ConnectionError, type MkeError } from "../../../provider/basics/errors";
+import {
+    ApiError,
+    ConnectionError,
+    isFailure,
+    MAY_PASS,
+    type MkeError,
+    UNREACHABLE,
+} from "../../../provider/basics/errors";
 import { EtcdCluster, type EtcdServer } from "../../world/support/etcd-server";
 import { loopbackHost } from "../../world/support/loopback-host";
 import { TestCa } from "../../world/support/pki";
@@ -34,7 +41,7 @@ describe("etcd that cannot be reached", () => {
         });
         try {
             await assert.rejects(etcd.members(), (error: MkeError) => {
-                assert.ok(error instanceof ConnectionError && error.retryable, error.message);
+                assert.ok(isFailure(error, UNREACHABLE), error.message);
                 assert.match(error.message, /ECONNREFUSED/);
                 return true;
             });
@@ -193,10 +200,7 @@ describe("a real etcd of three members", () => {
         const hung = await connect("c3", 2000);
         member("c3").process.suspend();
         try {
-            await assert.rejects(
-                hung.status(),
-                (error: MkeError) => error instanceof ConnectionError && error.retryable,
-            );
+            await assert.rejects(hung.status(), (error: MkeError) => isFailure(error, UNREACHABLE));
         } finally {
             member("c3").process.resume();
         }
@@ -224,7 +228,7 @@ describe("a real etcd of three members", () => {
         assert.equal(await removing(), "not-found");
         await member("c2").process.stop();
         await assert.rejects((await connect("c1", 2000)).members(), (error: MkeError) => {
-            assert.equal(error.retryable, true, error.message);
+            assert.ok(isFailure(error, MAY_PASS), error.message);
             return true;
         });
     });

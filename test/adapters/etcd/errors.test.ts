@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { classifyEtcdError, parseGrpcFailure, isMemberNotFound } from "../../../provider/adapters/etcd/errors";
-import { ApiError, ConnectionError } from "../../../provider/basics/errors";
+import { ApiError, ConnectionError, isFailure } from "../../../provider/basics/errors";
 
 const failed = (message: string) => classifyEtcdError("10.0.0.1", "removing member 2a", new Error(message));
 
@@ -29,7 +29,7 @@ describe("errors of etcd", () => {
         it(`${text} is ${retryable ? "" : "not "}worth another try`, () => {
             const error = failed(text);
             assert.ok(error instanceof ApiError);
-            assert.equal(error.retryable, retryable);
+            assert.equal(error.kind, retryable ? "api-busy" : "api-rejected");
         });
     }
 
@@ -40,7 +40,7 @@ describe("errors of etcd", () => {
 
     it("are connection errors if etcd did not respond", () => {
         const error = failed("14 UNAVAILABLE: No connection established. Last error: connect ECONNREFUSED");
-        assert.ok(error instanceof ConnectionError && error.retryable);
+        assert.ok(isFailure(error, "no-response"));
         assert.ok(failed("4 DEADLINE_EXCEEDED: Deadline exceeded after 10s") instanceof ConnectionError);
     });
 
@@ -50,7 +50,7 @@ describe("errors of etcd", () => {
     });
 
     it("prefer the tunnel's error", () => {
-        const reason = new ConnectionError({ stage: "connecting", what: "host key differs", retryable: false });
+        const reason = new ConnectionError({ stage: "connecting", what: "host key differs", kind: "host-key" });
         assert.equal(classifyEtcdError("h", "status", new Error("14 UNAVAILABLE: read ECONNRESET"), reason), reason);
     });
 

@@ -98,7 +98,7 @@ describeWithBothToolsets("a script that changes a host", () => {
                     "10.0.0.1",
                 );
             if (runs) return check();
-            assert.throws(check, (error: Error) => error instanceof OtherMachineError && !error.retryable);
+            assert.throws(check, (error: Error) => error instanceof OtherMachineError);
         });
     }
 

@@ -19,7 +19,7 @@ import { buffer } from "node:stream/consumers";
 import { it } from "mocha";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
-import { CommandError, ConnectionError, TimeoutError } from "../../../provider/basics/errors";
+import { CommandError, isFailure, TimeoutError, UNREACHABLE } from "../../../provider/basics/errors";
 import { freePort } from "../../world/support/server-process";
 import { skipWithout } from "../../world/support/prerequisites";
 import { FaultyProxy } from "../../world/support/sshd";
@@ -225,7 +225,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         // Those that had not started yet may have found the next connection.
         assert.ok(failures.length >= 1);
         for (const { reason } of failures) {
-            assert.ok(reason instanceof ConnectionError && reason.retryable, String(reason));
+            assert.ok(isFailure(reason, UNREACHABLE), String(reason));
         }
         await broken;
         assert.equal(await far.exists(scene.directory, soon()), true);

@@ -101,7 +101,7 @@ describeReal("the objects", (real) => {
         const [member] = (await kube.etcdMembers()).filter(({ name }) => name === "c7");
         assert.ok(member);
         await assert.rejects(kube.patchEtcdMember("c7", ANOTHER_UID, { leave: true }), (error: ApiError) => {
-            assert.deepEqual([error.code, error.retryable], [409, false]);
+            assert.deepEqual([error.code, error.kind], [409, "api-rejected"]);
             return true;
         });
         await kube.patchEtcdMember("c7", member.uid, { leave: true, annotations: { "pulumi-mke/operation": "o1" } });
@@ -135,7 +135,7 @@ describeReal("the objects", (real) => {
 
     it("fails with the API's reason, not retryable, when an object is not there to be changed", async () => {
         await assert.rejects(real.open().annotateNode("nobody", { a: "b" }), (error: ApiError) => {
-            assert.deepEqual([error.code, error.retryable], [404, false]);
+            assert.deepEqual([error.code, error.kind], [404, "api-rejected"]);
             assert.match(error.message, /PATCH \/api\/v1\/nodes\/nobody: 404 nodes "nobody" not found/);
             return true;
         });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseAdminConf, readKubeCredentials } from "../../../provider/adapters/kube/credentials";
 import { Deadline } from "../../../provider/basics/deadline";
-import { ConnectionError } from "../../../provider/basics/errors";
+import { ConnectionError, isFailure } from "../../../provider/basics/errors";
 import { loopbackHost } from "../../world/support/loopback-host";
 
 const encode = (text: string): string => Buffer.from(text).toString("base64");
@@ -27,7 +27,7 @@ describe("the admin's credentials of a controller", () => {
     it("may be there later when the file is missing", async () => {
         const reading = readKubeCredentials(loopbackHost({}), "/data", Deadline.afterSeconds(60));
         await assert.rejects(reading, (error: ConnectionError) => {
-            assert.ok(error instanceof ConnectionError && error.retryable);
+            assert.ok(isFailure(error, "no-response"));
             assert.match(error.message, /\/data\/pki\/admin\.conf does not exist/);
             return true;
         });

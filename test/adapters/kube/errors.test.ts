@@ -21,7 +21,7 @@ describe("errors of the Kubernetes API", () => {
     ] as const) {
         it(`${status} is ${retryable ? "" : "not "}worth another try`, () => {
             const error = errorFromResponse("10.0.0.1", request, { status, text: "" });
-            assert.deepEqual([error.retryable, error.code], [retryable, status]);
+            assert.deepEqual([error.kind, error.code], [retryable ? "api-busy" : "api-rejected", status]);
         });
     }
 

@@ -190,11 +190,11 @@ describe("MKE on a real kube-apiserver", function () {
             // the API server notices a new webhook a moment after it was made
             const rejected = await eventually(attempt);
             assert.match(rejected.message, /denied the request: spec\.version v4\.2\.1: no Ready MkeRelease/);
-            assert.equal(rejected.retryable, false);
+            assert.equal(rejected.kind, "api-rejected");
             await close();
             const away = await attempt();
             assert.match(away.message, /failed calling webhook/);
-            assert.equal(away.retryable, true);
+            assert.equal(away.kind, "api-broken");
             await server.request("DELETE", `${WEBHOOKS}/mke`);
             await eventually(() => server.request("PATCH", MKE_CONFIG_PATH, { spec: { hosts: [OTHER] } }));
         });

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { describe, it } from "mocha";
 import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { parseNode } from "../../../provider/adapters/kube/parse";
-import { ApiError, ConnectionError } from "../../../provider/basics/errors";
+import { ApiError, ConnectionError, isFailure } from "../../../provider/basics/errors";
 import { type FakeResponse, fakeTransport } from "../../world/support/fake-transport";
 
 const NODES = Array.from({ length: 250 }, (_, index) => ({ metadata: { name: `n${index}` } }));
@@ -82,7 +82,7 @@ describe("calls of the Kubernetes API", () => {
     it("show the reason alone of an answer that is an error", async () => {
         const text = JSON.stringify({ message: "not now", data: { password: "s3cret" } });
         const error = await failureOf(secretOf({ status: 503, text }));
-        assert.ok(error instanceof ApiError && error.retryable);
+        assert.ok(isFailure(error, "api-busy"));
         assert.equal(
             error.message,
             "calling the Kubernetes API on c1: GET /api/v1/namespaces/n/secrets/s: 503 not now",

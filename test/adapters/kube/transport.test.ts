@@ -8,7 +8,7 @@ import { after, afterEach, before, describe, it } from "mocha";
 import { openKube } from "../../../provider/adapters/kube/client";
 import type { KubeCredentials } from "../../../provider/adapters/kube/credentials";
 import { getSecureContext } from "../../../provider/adapters/kube/tls-context";
-import { ApiError, ConnectionError, type MkeError } from "../../../provider/basics/errors";
+import { ApiError, ConnectionError, isFailure, MAY_PASS, type MkeError } from "../../../provider/basics/errors";
 import type { Kube } from "../../../provider/adapters/kube";
 import { loopbackHost } from "../../world/support/loopback-host";
 import { type KeyPair, TestCa } from "../../world/support/pki";
@@ -134,7 +134,7 @@ describe("the connection to an API server", () => {
     it("takes a refused connection for a passing failure and says where", async () => {
         const closed = await freePort();
         await assert.rejects(open(closed).clusterId(), (error: MkeError) => {
-            assert.equal(error.retryable, true);
+            assert.ok(isFailure(error, MAY_PASS));
             assert.match(error.message, new RegExp(`on c1: GET /api/v1/namespaces/kube-system at 127.0.0.1:${closed}`));
             return true;
         });

@@ -12,7 +12,7 @@ import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { createHostPool } from "../../../provider/adapters/ssh/pool";
 import { networkFailureOf, RELAY_NAME } from "../../../provider/adapters/ssh/relay-command";
 import { Deadline, type PollResult, waitFor } from "../../../provider/basics/deadline";
-import { ConnectionError, ForwardingForbiddenError, TunnelError } from "../../../provider/basics/errors";
+import { ForwardingForbiddenError, isFailure, TunnelError } from "../../../provider/basics/errors";
 import type { BorrowingConnection } from "../../../provider/model/options/borrowed-access";
 import { skipWithout } from "../../world/support/prerequisites";
 import { freePort, listenOnLoopback } from "../../world/support/server-process";
@@ -117,7 +117,7 @@ for (const [clientName, client] of Object.entries(CLIENTS))
             const ports = [await listen(() => undefined), await freePort(), await listenAsBlackHole()];
             const states = await Promise.all(ports.map((port) => host.probePort(HOST, port, Deadline.after(2000))));
             assert.deepEqual(states, ["open", "refused", "blocked"]);
-            await assert.rejects(host.connect(HOST, ports[1] ?? 0, soon()), { refused: true, retryable: true });
+            await assert.rejects(host.connect(HOST, ports[1] ?? 0, soon()), { kind: "port-closed" });
             await waitUntilRelaysEnd();
         });
 
@@ -130,7 +130,7 @@ for (const [clientName, client] of Object.entries(CLIENTS))
             await waitUntil(() => listRelayProcesses().some((line) => line.endsWith(` ${blackHole}`)));
             const failure = once(stream.resume(), "error");
             proxy.dropConnections();
-            assert.ok((await failure).every((error) => error instanceof ConnectionError && error.dropped));
+            assert.ok((await failure).every((error) => isFailure(error, "dropped")));
             await probe;
             await waitUntilRelaysEnd();
             await assertEchoes(await host.connect(HOST, await listen(), soon()));
@@ -189,7 +189,7 @@ for (const [clientName, client] of Object.entries(CLIENTS))
         it("reports a host without bash, rather than the state of a port", async () => {
             const host = open({ user: addUser("/bin/bash", { ".bashrc": 'env() { PATH=/none /usr/bin/env "$@"; }' }) });
             const message = /does not work on this host \(exit 127\)[^]*bash.*No such file[^]*supports \/dev\/tcp/;
-            await assert.rejects(host.probePort(HOST, await listen(), soon()), { message, retryable: false });
+            await assert.rejects(host.probePort(HOST, await listen(), soon()), { message, kind: "no-forwarding" });
         });
 
         it("refuses an address that contains shell syntax", async () => {

@@ -10,6 +10,7 @@ import {
     ConnectionError,
     HostKeyError,
     InputError,
+    isFailure,
     OtherMachineError,
     TimeoutError,
 } from "../../../provider/basics/errors";
@@ -72,7 +73,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             for (const hostKey of [other.hostKey("ed25519"), other.hostKeyFingerprint("rsa")]) {
                 await assert.rejects(fingerprint({ hostKey, dialErrorLimit: -1 }), (error: Error) => {
                     assert.ok(error instanceof HostKeyError);
-                    assert.equal(error.retryable, false);
+                    assert.equal(error.kind, "host-key");
                     assert.match(error.message, /host key mismatch/);
                     return true;
                 });
@@ -145,7 +146,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             const refused = fingerprint({ privateKey: newSshKey(), agentSocketPath: agent.socket });
             await assert.rejects(refused, (error: Error) => {
                 assert.ok(error instanceof ConnectionError);
-                assert.equal(error.retryable, false);
+                assert.equal(error.kind, "no-access");
                 assert.match(
                     error.message,
                     /authentication failed for user root \(tried: private key, (SSH agent|the identities of `ssh`)\)/,
@@ -163,7 +164,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
         const login = { ...withoutKey, user: "no-such-user", password: "secret-word", dialErrorLimit: -1 };
         await assert.rejects(own.endpoint(HOST, login).hostKeyFingerprint(soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
-            assert.equal(error.retryable, false);
+            assert.equal(error.kind, "no-access");
             assert.match(
                 error.message,
                 /authentication failed for user no-such-user \(tried: (password|the identities)/,
@@ -290,7 +291,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             endpoint.close();
             link.redirectTo(other.port);
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
-                assert.ok(error instanceof OtherMachineError && !error.retryable);
+                assert.ok(error instanceof OtherMachineError);
                 assert.match(
                     error.message,
                     /a different machine responded\n {2}when this operation began, the host key was ssh-ed25519 \S+\n {2}now it is ssh-/,
@@ -337,7 +338,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             void endpoint.exec("sleep 60", soon(), resolve).then(() => link.dropConnections());
         });
         const error = await aborted;
-        assert.ok(error instanceof ConnectionError && error.retryable && error.dropped);
+        assert.ok(isFailure(error, "dropped"));
         const { exit, channel } = await endpoint.exec("true", soon(), () => undefined);
         channel.resume();
         assert.equal((await exit).code, 0);
@@ -409,7 +410,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             assert.deepEqual(await Promise.all([1, 2, 3, 4, 5, 6].map(run)), [1, 2, 3, 4, 5, 6]);
             const refused = pool.endpoint(HOST, none.connection()).exec("true", soon(), () => undefined);
             await assert.rejects(refused, (error: Error) => {
-                assert.ok(error instanceof ConnectionError && !error.retryable);
+                assert.ok(isFailure(error, "no-access"));
                 assert.match(error.message, /refused a session although no other session is open[^]*MaxSessions/);
                 return true;
             });
@@ -429,20 +430,16 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             const port = await freePort();
             await assert.rejects(
                 pool.endpoint(HOST, sshd.connection()).forward(HOST, port, soon()),
-                (error: Error) => error instanceof ConnectionError && error.refused && /refused/i.test(error.message),
+                (error: Error) => isFailure(error, "port-closed") && /refused/i.test(error.message),
             );
             // No TCP connection can be made to it, and nobody refused one.
             await assert.rejects(
                 pool.endpoint(HOST, sshd.connection()).forward("255.255.255.255", port, soon()),
-                (error: Error) => error instanceof ConnectionError && error.retryable && !error.refused,
+                (error: Error) => isFailure(error, "no-response"),
             );
             await assert.rejects(
                 pool.endpoint(HOST, strict.connection()).forward(HOST, sshd.port, soon()),
-                (error: Error) =>
-                    error instanceof ConnectionError &&
-                    !error.retryable &&
-                    !error.refused &&
-                    /forbids/.test(error.message),
+                (error: Error) => isFailure(error, "no-forwarding") && /forbids/.test(error.message),
             );
         } finally {
             strict.stop();

@@ -10,8 +10,8 @@ import { describeWithBothClients } from "../../world/support/ssh-clients";
 import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { HOST, soon } from "../host/over-sshd";
 
-/** Not retryable: a rejected login must never make the host count as dead (safety.md 25). */
-const REJECTED = { retryable: false, message: /authentication failed for user root/ };
+/** A rejected login must never make the host count as dead (safety.md 25). */
+const REJECTED = { kind: "no-access", message: /authentication failed for user root/ };
 
 describeWithBothClients("a key that sshd does not accept yet @long", (client) => {
     let files: TestSshConfig;

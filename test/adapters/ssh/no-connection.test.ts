@@ -55,7 +55,7 @@ describe("the error for a host that is unreachable by SSH", () => {
             );
             const dialled = pool.endpoint(HOST, login(port)).hostKeyFingerprint(Deadline.afterSeconds(60));
             const error = await failureOf(dialled);
-            assert.equal(error.retryable, false);
+            assert.equal(error.kind, "no-access");
             assert.match(
                 error.message,
                 new RegExp(`no matching ${what}:\\s+the host offers ${found};?\\s+pulumi-mke supports [a-z0-9]`),

@@ -20,8 +20,8 @@ const ENDPOINT = require.resolve("../../../provider/adapters/ssh/endpoint");
 const OTHER_FINGERPRINT = `SHA256:${"A".repeat(43)}`;
 const [VALID, EXPIRED] = ["-5m:+1h", "-2h:-1h"];
 /** Neither silence (safety.md 25) nor evidence of another machine. */
-const RESPONSE = { name: "ConnectionError", retryable: false };
-const SILENCE = { name: "ConnectionError", retryable: true };
+const RESPONSE = { name: "ConnectionError", kind: "no-access" };
+const SILENCE = { name: "ConnectionError", kind: "no-response" };
 
 describe("connection.openSsh.client with a real sshd", () => {
     let sshd: TestSshd;
@@ -402,7 +402,7 @@ describe("connection.openSsh.client with a real sshd", () => {
                 .exec("cat", soon(), reject)
                 .then(() => process.kill(parseInt(ourProcesses()[0] ?? ""), "SIGKILL"));
         });
-        await assert.rejects(aborted, { name: "ConnectionError", dropped: true });
+        await assert.rejects(aborted, { name: "ConnectionError", kind: "dropped" });
         assert.equal(await endpoint.user(soon()), "root");
     });
 

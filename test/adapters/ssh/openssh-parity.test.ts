@@ -75,7 +75,7 @@ describe("connection.openSsh compared with ssh", () => {
     describe("with a known_hosts entry that lacks the port", () => {
         async function assertBothRefuse(message: RegExp): Promise<void> {
             await assert.rejects(ssh(), /Host key verification failed/);
-            await assert.rejects(endpoint().user(soon()), { retryable: false, message });
+            await assert.rejects(endpoint().user(soon()), { kind: /^(no-access|host-key)$/, message });
         }
 
         it("accepts its key", async () => {

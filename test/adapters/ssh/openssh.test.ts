@@ -171,7 +171,7 @@ describe("connection.openSsh with a real sshd", () => {
             config.file("known hosts", `[127.0.0.1]:${first.port} ${otherKey()}\n`);
             const rejected = {
                 name: "ConnectionError",
-                retryable: false,
+                kind: "no-access",
                 message: /ProxyJump[^]*Host key verification failed/,
             };
             await assert.rejects(logIn(lines), rejected);

@@ -59,7 +59,7 @@ describe("an address that leads to another machine while an operation runs", fun
             other.files.write(DATA, "somebody's data");
             const removing = whileDraining("w1", "w7", () => worker.delete(made.id, made.outs));
             await assert.rejects(removing, (thrown: Error) => {
-                assert.ok(thrown instanceof OtherMachineError && !thrown.retryable);
+                assert.ok(thrown instanceof OtherMachineError);
                 assert.match(thrown.message, error);
                 return true;
             });

@@ -99,7 +99,7 @@ describe("a join that cannot succeed", () => {
         it(`${which} fails immediately, with the journal`, async () => {
             const world = joining({ name: "" }, { target: { serviceState: async () => state, journal } });
             await assert.rejects(wait(world, 60), (error: Error) => {
-                assert.ok(error instanceof CommandError && !error.retryable);
+                assert.ok(error instanceof CommandError);
                 assert.match(
                     error.message,
                     /k0s does not stay up \((failed|activating), \d restarts\)\n {2}Rejected: cgroup v1/,

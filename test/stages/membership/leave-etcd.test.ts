@@ -165,7 +165,7 @@ describe("leaving by ID", () => {
         assert.deepEqual(writes(world), [REMOVED]);
     });
 
-    const passing = new ApiError({ stage: "asking", what: "unhealthy cluster", code: 500, retryable: true });
+    const passing = new ApiError({ stage: "asking", what: "unhealthy cluster", code: 500, kind: "api-busy" });
 
     it("retries transient etcd errors, and trusts only the member list", async () => {
         let tries = 0;

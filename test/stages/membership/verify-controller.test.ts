@@ -61,7 +61,7 @@ describe("the new controller's own etcd", () => {
 
     it("is waited for while it starts", async () => {
         let asked = 0;
-        const starting = new ApiError({ stage: "asking", what: "starting", retryable: true });
+        const starting = new ApiError({ stage: "asking", what: "starting", kind: "api-busy" });
         const status = async (): Promise<never> => {
             asked += 1;
             if (asked === 1) throw starting;

@@ -72,7 +72,7 @@ describe("updating MkeConfig", () => {
 
     it("waits while the webhook is unavailable, and reports the last error on a timeout", async () => {
         let away = 2;
-        const failure = new ApiError({ stage: "asking", what: "failed calling webhook", code: 500, retryable: true });
+        const failure = new ApiError({ stage: "asking", what: "failed calling webhook", code: 500, kind: "api-busy" });
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         const own = fakeMke([], objects);
         const patchConfig: MkeKube["patchConfig"] = async (at, operations) => {
@@ -231,7 +231,7 @@ describe("MKE's add-ons", () => {
     });
 
     it("cause only a warning if they cannot be restarted", async () => {
-        const failure = new ApiError({ stage: "asking", what: "500", code: 500, retryable: true });
+        const failure = new ApiError({ stage: "asking", what: "500", code: 500, kind: "api-busy" });
         const world = mkeScene(
             { config: mkeConfig(), workloads: [workload("a")] },
             { restart: () => Promise.reject(failure) },

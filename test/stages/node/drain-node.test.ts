@@ -257,7 +257,7 @@ describe("draining a node", () => {
             stage: "asking",
             what: "500 etcdserver: leader changed",
             code: 500,
-            retryable: true,
+            kind: "api-busy",
         });
         const world: OperationFixture = draining(
             [pod("web"), pod("db")],

@@ -46,7 +46,7 @@ for (const transport of ["memory", "wire"] as const) {
         });
 
         it("distinguishes a closed port from forbidden forwarding", async () => {
-            await assert.rejects(host().connect(ADDRESS, 1, deadline()), { refused: true });
+            await assert.rejects(host().connect(ADDRESS, 1, deadline()), { kind: "port-closed" });
             sim.getHost("c1").forbidsForwarding = true;
             await assert.rejects(host().connect(ADDRESS, 6443, deadline()), /forbids port forwarding/);
         });

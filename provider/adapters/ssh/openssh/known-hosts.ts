@@ -100,7 +100,7 @@ export class KnownHost {
             what: `known_hosts has no key for ${this.name}, and ${reason}`,
             advice,
             ...(hasAuthority && { advice: [USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE, advice], isHardened: true }),
-            retryable: false,
+            kind: "no-access",
         });
     }
 }

@@ -63,13 +63,13 @@ export function explainFailure(failure: FailedLogin, policy: HostKeyPolicy, requ
     if (kind !== undefined) return algorithmError(kind, offer, request);
     if (UNUSABLE_HOST_KEY.test(verdict)) {
         const advice = "Replace that host key, or lower RequiredRSASize in the local OpenSSH configuration.";
-        return diagnoser.connectionError(`\`ssh\` failed: ${verdict}`, { advice, retryable: false });
+        return diagnoser.connectionError(`\`ssh\` failed: ${verdict}`, { advice, kind: "no-access" });
     }
     if (socketError !== undefined) return diagnoser.translateError(socketError);
     if (CONNECTION_ENDED.test(verdict)) return diagnoser.closedError();
     // A host that has presented its key has responded, whatever `ssh` disliked afterwards.
-    const retryable = failure.presentedKey === undefined || verdict.startsWith("Received disconnect");
-    return diagnoser.connectionError(`\`ssh\` failed: ${verdict}`, { retryable });
+    const mayPass = failure.presentedKey === undefined || verdict.startsWith("Received disconnect");
+    return diagnoser.connectionError(`\`ssh\` failed: ${verdict}`, { kind: mayPass ? "no-response" : "no-access" });
 }
 
 function untrustedKeyError(
@@ -94,7 +94,7 @@ function untrustedKeyError(
     return diagnoser.connectionError(`known_hosts has neither the host key${key} nor an authority that certifies it`, {
         output,
         advice: "Renew the host's certificate, add its key or its authority to known_hosts, or set `connection.hostKey`.",
-        retryable: false,
+        kind: "no-access",
     });
 }
 
@@ -107,6 +107,6 @@ function algorithmError(kind: string, offer: string, { diagnoser, keyTypes }: Lo
         : `no matching ${kind}`;
     return diagnoser.connectionError(`${problem}: the host offers ${offered.join(", ")}`, {
         advice: "Enable a common algorithm in the host's sshd_config, or in the local OpenSSH configuration.",
-        retryable: false,
+        kind: "no-access",
     });
 }

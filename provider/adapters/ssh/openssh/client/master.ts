@@ -133,7 +133,7 @@ export class Master {
         if (this.isStopped) return;
         const presentedKey = readPresentedKey(directory);
         if (presentedKey !== undefined && !request.onHostKey(presentedKey))
-            return request.onFailure(request.diagnoser.connectionError("host key mismatch", { retryable: false }));
+            return request.onFailure(request.diagnoser.connectionError("host key mismatch", { kind: "no-access" }));
         const wasKilled = this.child?.signalCode !== null;
         const failure = { stderr, hasSent, wasKilled, presentedKey, socketError };
         request.onFailure(explainFailure(failure, this.settings, request));
