@@ -92,6 +92,8 @@ export const API_UNAVAILABLE = ["api-busy", "api-broken"] as const;
 export const API_ERROR = [...API_UNAVAILABLE, "api-rejected"] as const;
 /** Repeating the call may succeed without any intervention. */
 export const MAY_PASS = [...UNREACHABLE, ...API_UNAVAILABLE, "timeout"] as const;
+/** A check that fails like this has reached no verdict. */
+export const INCONCLUSIVE = [...MAY_PASS, "no-access", "host-key", "lock", "cancelled", "engine-gone"] as const;
 export const REFUSAL = ["refused", "host-changed", "cancelled"] as const;
 
 /** The table under "Failures" in docs/development/architecture.md states what each kind proves. */

@@ -3,7 +3,7 @@
  * checks to predict failures, but must not change anything. Each check therefore declares what it needs. The dry run
  * skips the checks that it cannot run, and reports them as "not checked".
  */
-import { isFailure, MAY_PASS, type MkeError, NO_CONNECTION, reasonOf } from "../basics/errors";
+import { INCONCLUSIVE, isFailure, reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/preview/findings";
 import type { NodeInputs } from "../model/inputs";
@@ -81,7 +81,7 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
             await pipeline(steps)(dryRunSubject, context);
         } catch (error) {
             if (!isFailure(error)) throw error;
-            if (isInconclusive(error)) {
+            if (isFailure(error, INCONCLUSIVE)) {
                 unchecked.push(`${name} (${reasonOf(error)})`);
                 continue;
             }
@@ -93,9 +93,4 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
         }
     }
     return { failed, unchecked, warnings };
-}
-
-function isInconclusive(error: MkeError): boolean {
-    if (isFailure(error, "no-forwarding")) return false;
-    return isFailure(error, NO_CONNECTION, MAY_PASS, "lock");
 }

@@ -79,7 +79,7 @@ export async function connectOrRequestRetry<T>(
         // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
         // with the program's current credentials if they differ.
         const mayHaveStaleCredentials =
-            purpose === "change" && !isFailure(error, MAY_PASS, "lock") && !(error instanceof LoneControllerError);
+            purpose === "change" && !isFailure(error, MAY_PASS) && !(error instanceof LoneControllerError);
         if (
             mayHaveStaleCredentials &&
             !isDeepStrictEqual(candidates, listHelperCandidates({ ...node, usesCurrentCredentials: true }, clusterId))

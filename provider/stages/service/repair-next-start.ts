@@ -5,7 +5,7 @@ import { parseK0sYaml, rewriteK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import { beginChange } from "../../basics/cancel-scope";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, reasonOf, REFUSAL, RefusedError } from "../../basics/errors";
+import { reasonOf, recover, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/config-files";
 import { ENVIRONMENT_FLAGS, REGISTRATION_FLAGS } from "../../decide/host/unit-flags";
@@ -27,6 +27,7 @@ import { serviceBinaryPath, stageUpgradeBinary } from "../upgrade/binary";
 import { runK0sInstall } from "./install-service";
 
 const STAGE = "repairing the next start of k0s";
+const REPAIR_FAILURES = ["refused", "command-failed"] as const;
 
 interface RepairRequest extends StartRepair {
     /** The inputs that k0s runs with. A changed input is applied afterwards, with its own checks. */
@@ -56,8 +57,7 @@ export const repairNextStart = onlyIf(
                 const problem = request.repairs.find(({ kind }) => kinds.includes(kind));
                 if (problem === undefined) continue;
                 await operation.heldLock.assertHeld();
-                await restore(operation, request, problem.path ?? "", deadline).catch((error: unknown) => {
-                    if (!isFailure(error, REFUSAL, "command-failed")) throw error;
+                await recover(restore(operation, request, problem.path ?? "", deadline), REPAIR_FAILURES, (error) => {
                     operation.log.warn(`${describeDrift(problem.drift)}; the repair failed: ${reasonOf(error)}`);
                     outcome = "incomplete";
                 });
