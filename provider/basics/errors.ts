@@ -83,11 +83,13 @@ export interface ErrorDetails {
     readonly matrixCell?: { readonly scenario: number; readonly verdict: string | undefined } | undefined;
 }
 
-/** The host, or a server behind it, has not responded. That does not prove it dead. */
+/** The host, or a server behind it, has not responded. Only this is "unreachable", and it is no proof of death. */
 export const UNREACHABLE = ["no-response", "port-closed", "dropped"] as const;
 /** Another attempt with the same settings would fail too. */
 export const NO_ACCESS = ["no-access", "no-forwarding"] as const;
 export const NO_CONNECTION = [...UNREACHABLE, ...NO_ACCESS, "host-key"] as const;
+/** The host could not be examined. It may be dead, slow, or closed to these credentials. */
+export const UNOBSERVED = [...NO_CONNECTION, "timeout"] as const;
 export const API_UNAVAILABLE = ["api-busy", "api-broken"] as const;
 export const API_ERROR = [...API_UNAVAILABLE, "api-rejected"] as const;
 /** Repeating the call may succeed without any intervention. */

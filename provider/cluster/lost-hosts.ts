@@ -10,7 +10,7 @@ import { AwayError } from "./shared-controller";
 /** Milliseconds to wait for a lost host. The host is still tried, because another machine may have its address now. */
 const LOST_HOST_TIMEOUT = 3000;
 
-/** A lost host does not respond. The base class, `AwayError`, covers any host that is unreachable by SSH. */
+/** A lost host does not respond. The base class, `AwayError`, covers any host without an SSH session. */
 export class LostHostError extends AwayError {
     constructor(host: string) {
         super({ stage: "connecting", host, what: "it was declared gone in a restore, and does not respond" });
@@ -42,8 +42,7 @@ export async function failFastIfHostLost<T>(
     try {
         return await Promise.race([result, timeoutIfLost]);
     } catch (error) {
-        const isUnreachable = isFailure(error, UNREACHABLE);
-        if (!unresponsiveHosts.isLost(host) || !isUnreachable) throw error;
+        if (!unresponsiveHosts.isLost(host) || !isFailure(error, UNREACHABLE)) throw error;
         unresponsiveHosts.markUnresponsive(host, startedAt);
         throw new LostHostError(host);
     } finally {

@@ -37,7 +37,7 @@ const IDENTITY_MAX_AGE = 2000;
 /** The same limit for the host's facts. This limit is longer, because a probe requires remote commands. */
 const FACTS_MAX_AGE = 60_000;
 
-/** The host is unreachable by SSH. */
+/** No SSH session could be had: the host is unreachable, or denies access. The kind tells which. */
 export class AwayError extends ConnectionError {}
 
 export type HostOpener = (address: string, connection: Connection) => HostView;

@@ -6,7 +6,7 @@
  */
 import { formatMessage } from "../basics/message";
 import { isCancelled } from "../basics/cancel-scope";
-import { isFailure, reasonOf } from "../basics/errors";
+import { isFailure, reasonOf, recover } from "../basics/errors";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
 import type { MoveRecord } from "../model/drains/volume-moves";
@@ -75,8 +75,7 @@ async function moveAll(operation: HostOperation, node: NodeObject, conditions: D
 
 /** The pod did not serve before, and cannot return to the broken node, so its volume stays on the target in any case. */
 async function awaitPods(operation: HostOperation, move: MoveRecord): Promise<void> {
-    await awaitMovedPods(operation, move).catch((error: unknown) => {
-        if (!isFailure(error, "timeout")) throw error;
+    await recover(awaitMovedPods(operation, move), ["timeout"], (error) => {
         operation.log.warn(
             formatMessage({
                 what: `the data is on ${move.target}, but its pod has not started`,

@@ -10,7 +10,7 @@ import type { HostView } from "../adapters/host";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { apiPortOf } from "../adapters/k0s/api-address";
 import { PORTS } from "../adapters/k0s/paths";
-import { ConnectionError, isFailure, NO_CONNECTION, reasonOf } from "../basics/errors";
+import { ConnectionError, isFailure, reasonOf, UNOBSERVED } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { Queue } from "../basics/queue";
 import { hostOf } from "../cluster/cluster-view";
@@ -88,7 +88,7 @@ async function surveyHost(
     try {
         host = await probeTarget(hostView, { inputs, state: { directories } }, shortTimeoutSeconds(inputs));
     } catch (error) {
-        if (!isFailure(error, NO_CONNECTION, "timeout")) throw error;
+        if (!isFailure(error, UNOBSERVED)) throw error;
         return {
             inputs,
             addresses,

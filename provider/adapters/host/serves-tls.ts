@@ -1,6 +1,6 @@
 import { connect } from "node:tls";
 import type { Deadline } from "../../basics/deadline";
-import { ConnectionError, TimeoutError, TunnelError } from "../../basics/errors";
+import { isFailure, TunnelError, UNOBSERVED } from "../../basics/errors";
 import type { HostPort } from "../k0s/api-address";
 import type { HostView } from "./index";
 
@@ -20,7 +20,7 @@ export async function fetchTlsFingerprint(
 ): Promise<string | undefined> {
     const socket = await sourceHost.connect(host, port, deadline).catch((error: unknown) => {
         if (error instanceof TunnelError) throw error;
-        if (error instanceof ConnectionError || error instanceof TimeoutError) return undefined;
+        if (isFailure(error, UNOBSERVED)) return undefined;
         throw error;
     });
     if (socket === undefined) return undefined;

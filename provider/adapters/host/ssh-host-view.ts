@@ -1,15 +1,7 @@
 import { isIP } from "node:net";
 import type { Duplex, Readable } from "node:stream";
 import { Deadline } from "../../basics/deadline";
-import {
-    CommandError,
-    InputError,
-    isFailure,
-    MAY_PASS,
-    messageOf,
-    NO_CONNECTION,
-    TunnelError,
-} from "../../basics/errors";
+import { CommandError, InputError, isFailure, MAY_PASS, messageOf, TunnelError, UNOBSERVED } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
@@ -217,7 +209,7 @@ export abstract class SshHostView implements HostView {
 }
 
 function classifyForwardError(error: unknown): "refused" | "blocked" {
-    if (!isFailure(error, NO_CONNECTION, "timeout") || error instanceof TunnelError) throw error;
+    if (!isFailure(error, UNOBSERVED) || error instanceof TunnelError) throw error;
     const message = messageOf(error);
     if (/refused/i.test(message)) return "refused";
     if (!isFailure(error, MAY_PASS)) throw error;

@@ -3,7 +3,7 @@ import { servesTls } from "../../adapters/host/serves-tls";
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
-import { isFailure, NO_CONNECTION, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf, UNOBSERVED } from "../../basics/errors";
 import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/join/bootstrap";
 import { formatHostPort } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
@@ -39,7 +39,7 @@ export async function tryProbeHost(host: HostView, inputs: NodeInputs, seconds?:
     try {
         return await probeTarget(host, { inputs, state: {} }, seconds);
     } catch (error) {
-        if (!isFailure(error, NO_CONNECTION, "timeout")) throw error;
+        if (!isFailure(error, UNOBSERVED)) throw error;
         return { address: host.address, unreachable: reasonOf(error) };
     }
 }

@@ -7,7 +7,15 @@
  */
 import { adviceToPaste } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
-import { ConnectionError, isFailure, type MkeError, NO_CONNECTION, reasonOf, UNREACHABLE } from "../../basics/errors";
+import {
+    ConnectionError,
+    isFailure,
+    type MkeError,
+    NO_CONNECTION,
+    reasonOf,
+    recover,
+    UNREACHABLE,
+} from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { isErased } from "../../decide/identity/unclaimed-host";
 import { isInterruptedClusterDestroy, planAfterClusterDestroy } from "../../decide/removal/last-controller";
@@ -92,10 +100,7 @@ async function resetIfOwned({ inputs, state }: NodeWithState, target: HostView, 
 }
 
 function probeIfReachable(target: HostView, node: ManagedNode): Promise<HostFacts | undefined> {
-    return probeTarget(target, node).catch((error: unknown) => {
-        if (isFailure(error, NO_CONNECTION)) return undefined;
-        throw error;
-    });
+    return recover(probeTarget(target, node), NO_CONNECTION, () => undefined);
 }
 
 /**

@@ -4,7 +4,7 @@
  * or Kubernetes shows that the node is dead.
  */
 import { Deadline } from "../../basics/deadline";
-import { isFailure, type MkeError, NO_CONNECTION, UNREACHABLE } from "../../basics/errors";
+import { isFailure, type MkeError, NO_CONNECTION, recover, UNREACHABLE } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
 import { failFastIfHostLost } from "../../cluster/lost-hosts";
@@ -92,10 +92,7 @@ async function probeUntilConfirmedDead(
     let latestCluster = pendingCluster;
     for (;;) {
         const probeStartedAt = performance.now();
-        const result = await probeHost(session, seconds).catch((error: unknown) => {
-            if (isFailure(error, "timeout")) return undefined;
-            throw error;
-        });
+        const result = await recover(probeHost(session, seconds), ["timeout"], () => undefined);
         // Leave the loop if the host responded, or if waiting cannot fix the failure.
         if (result === undefined || "host" in result || !isFailure(result.failure, UNREACHABLE)) {
             unresponsiveHosts.markResponsive(host);

@@ -14,7 +14,7 @@ import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress, peerAddr
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { adviceText, isFailure, NO_CONNECTION, reasonOf, RefusedError } from "../../basics/errors";
+import { adviceText, isFailure, reasonOf, RefusedError, UNOBSERVED } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { balancerHookOf, hasHook } from "../hooks";
 import { type HostOperation, runsWorkloads } from "../operation";
@@ -187,7 +187,7 @@ async function filterReachableMembers(
             const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT));
             return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
         } catch (error) {
-            if (!isFailure(error, NO_CONNECTION, "timeout")) throw error;
+            if (!isFailure(error, UNOBSERVED)) throw error;
             log.warn(`skipping the reachability check from ${host.address}: ${reasonOf(error)}`);
             return [];
         }

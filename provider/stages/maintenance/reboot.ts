@@ -1,5 +1,5 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { isFailure, NO_ACCESS, NO_CONNECTION, reasonOf, UNREACHABLE } from "../../basics/errors";
+import { isFailure, NO_ACCESS, reasonOf, recover, UNOBSERVED, UNREACHABLE } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -58,9 +58,7 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
     await heldLock.assertHeld();
     if (kind === "controller" && clusterFacts.members.length <= 2)
         log.warn("the Kubernetes API is unavailable until this controller has rebooted");
-    await target.reboot(deadline.within(ATTEMPT_TIMEOUT)).catch((error: unknown) => {
-        if (!isFailure(error, NO_CONNECTION, "timeout")) throw error;
-    });
+    await recover(target.reboot(deadline.within(ATTEMPT_TIMEOUT)), UNOBSERVED, () => undefined);
 });
 
 export const waitForBoot = loggedStage(

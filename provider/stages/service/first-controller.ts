@@ -12,7 +12,7 @@ import { adviceToPaste, formatMessage } from "../../basics/message";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline, PollResult } from "../../basics/deadline";
-import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { isFailure, reasonOf, RefusedError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { joinRecordOf } from "../../decide/tasks/changes";
@@ -78,7 +78,7 @@ export const waitForCluster = loggedStage(
         const poll = async (): Promise<PollResult<string>> => {
             await failIfCrashLooping(bootstrapNode, { stage: WAIT_STAGE, restarts: MAX_RESTARTS }, deadline);
             return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
-                if (error instanceof MkeError) return { pendingReason: error.details.output ?? reasonOf(error) };
+                if (isFailure(error)) return { pendingReason: error.details.output ?? reasonOf(error) };
                 throw error;
             });
         };

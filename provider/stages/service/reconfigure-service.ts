@@ -12,7 +12,7 @@ import { mayRestart } from "../../decide/rollout/restart";
 import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
-import { ApiError, isFailure, RefusedError } from "../../basics/errors";
+import { ApiError, isFailure, recover, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
@@ -57,9 +57,8 @@ export const rewriteDynamicConfig = loggedStage(
     COMMAND_SECONDS,
     async ({ heldLock, cluster, inputs }: HostOperation, object: RawObject) => {
         await heldLock.assertHeld();
-        await cluster.kube.replaceDynamicConfig(object).catch((error: unknown) => {
+        await recover(cluster.kube.replaceDynamicConfig(object), ["api-rejected"], (error) => {
             // The API server quotes the values that it rejects.
-            if (!isFailure(error, "api-rejected")) throw error;
             throw new ApiError({
                 stage: error.details.stage,
                 what: redactUserValues(error.details.what, inputs),

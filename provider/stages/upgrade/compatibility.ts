@@ -5,7 +5,7 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, NO_CONNECTION, RefusedError } from "../../basics/errors";
+import { isFailure, RefusedError, UNOBSERVED } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
@@ -109,8 +109,8 @@ async function findPeerProblems(
         );
         return problems.map((problem) => `controller ${peer.address}: ${problem}`);
     } catch (error) {
-        // Skip an unreachable controller: the check is repeated before that controller is upgraded.
-        if (isFailure(error, NO_CONNECTION, "timeout")) return [];
+        // The check is repeated before this controller is upgraded.
+        if (isFailure(error, UNOBSERVED)) return [];
         throw error;
     }
 }

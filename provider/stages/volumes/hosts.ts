@@ -5,7 +5,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
-import { isFailure, MAY_PASS, reasonOf, RefusedError, UNREACHABLE } from "../../basics/errors";
+import { isFailure, MAY_PASS, reasonOf, recover, RefusedError, UNREACHABLE } from "../../basics/errors";
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
@@ -99,9 +99,7 @@ async function watch(operation: Operation, stage: string, signal: AbortSignal): 
         await sleep(WATCH_INTERVAL_MS);
         if (signal.aborted) return;
         // A short outage of the API must not undo hours of copying. A long one expires the lock.
-        await requireMayContinue(operation, stage).catch((error: unknown) => {
-            if (!isFailure(error, MAY_PASS)) throw error;
-        });
+        await recover(requireMayContinue(operation, stage), MAY_PASS, () => undefined);
     }
 }
 
