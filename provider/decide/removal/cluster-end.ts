@@ -3,19 +3,33 @@
  * refused, and the other nodes are erased by then. So the run's first delete is refused instead (safety.md 24).
  */
 import { adviceText } from "../../basics/errors";
+import { shortList } from "../../basics/text";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import type { NodeDeleteContext } from "../../model/drains/handover";
 import { areInSameStack } from "../../model/program/owner";
-import { findSpared, findUnresolvedExclusion } from "../../model/program/selection";
+import { findDeletedAfter, findSpared, findUnresolvedExclusion, nameOfUrn } from "../../model/program/selection";
 import { STOP_MANAGING_ADVICE } from "../../model/refusals";
 import { type Refusal, refuse } from "../plans/refusal";
-import { type CommandFacts, listRecordedNodes, mayEndCluster, permitsDestroy } from "./partial-destroy";
+import { type CommandFacts, hasMinimum, listRecordedNodes, mayEndCluster, permitsDestroy } from "./partial-destroy";
+
+type RunFacts = Omit<CommandFacts, "isStrict">;
+
+/** A controller that the run removes. A setting that cannot be read is assumed to permit that. */
+interface LeavingController {
+    /** Undefined if the state cannot be read. */
+    readonly urn: string | undefined;
+    readonly mayBeLast: boolean;
+    readonly hasMinimum: boolean;
+    readonly health: Member["health"];
+}
 
 export function refuseUnpermittedEnd(
-    { node, declaredNodes, deletedNodes, isDeletedFirst }: NodeDeleteContext,
+    context: NodeDeleteContext,
     cluster: ClusterFacts,
-    { command, resources }: Omit<CommandFacts, "isStrict">,
+    facts: RunFacts,
 ): Refusal | undefined {
+    const { node, declaredNodes, isDeletedFirst } = context;
+    const { command, resources } = facts;
     const mayKeepController = declaredNodes.some(
         ({ kind, clusterId = node.clusterId }) => kind === "controller" && clusterId === node.clusterId,
     );
@@ -23,36 +37,71 @@ export function refuseUnpermittedEnd(
     const mayBeReplaced = command.name !== "destroy" && resources?.some(({ hasReplaceWith }) => hasReplaceWith);
     if (isDeletedFirst || mayKeepController || (mayBeReplaced && declaredNodes.length === 0)) return undefined;
 
+    const leaving = listLeavingControllers(context, cluster, facts);
+    const obstacle = leaving.length === cluster.members.length ? describeObstacle(leaving, facts) : undefined;
+    if (obstacle === undefined) return undefined;
+
+    const isComponent = listRecordedNodes(cluster).flatMap(({ kind, lifecycle }) =>
+        kind === "controller" ? lifecycle?.component !== undefined : [],
+    );
+    const permissions = [
+        ...(isComponent.includes(true) ? ['`onDestroy: "reset"` on the control plane'] : []),
+        ...(isComponent.includes(false) || isComponent.length === 0
+            ? ['`onLastController: "reset"` on every plain controller, without a `cluster.minControllers`']
+            : []),
+    ];
+    const what = `this run would remove every controller, which destroys the cluster, and ${obstacle}`;
+    const advice = adviceText([
+        command.name === "destroy" ? undefined : "Put the nodes back into the program.",
+        `To destroy the cluster and all its data, set ${permissions.join(", and ")}. Store that with \`pulumi up\`, then run again.`,
+        STOP_MANAGING_ADVICE,
+    ]);
+    return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
+}
+
+function listLeavingControllers(
+    { node, deletedNodes }: NodeDeleteContext,
+    cluster: ClusterFacts,
+    { command, resources }: RunFacts,
+): LeavingController[] {
     const isExtentKnown = command.name !== undefined && findUnresolvedExclusion(command, resources) === undefined;
     const whySpared = findSpared(command, resources ?? []);
     const isSelected = (urn: string): boolean => isExtentKnown && whySpared(urn) === undefined;
     const controllers = listRecordedNodes(cluster, resources).filter(({ kind }) => kind === "controller");
-    const leavesWithoutPermission = ({ id }: Member): boolean => {
+    const findLeaving = ({ id }: Member): Omit<LeavingController, "health"> | undefined => {
         const memberId = memberIdToHex(id);
         const recorded = controllers.find((one) => one.memberId === memberId && one.owner !== "");
-        if (recorded !== undefined && !areInSameStack(recorded.owner, node.owner)) return false;
+        if (recorded !== undefined && !areInSameStack(recorded.owner, node.owner)) return undefined;
+        const stored = resources?.find(({ outputs }) => outputs["memberId"] === memberId);
         const deleted = deletedNodes.find((one) => one.memberId === memberId);
-        if (deleted !== undefined) return !mayEndCluster({ ...deleted });
+        if (deleted !== undefined)
+            return { urn: stored?.urn, mayBeLast: mayEndCluster({ ...deleted }), hasMinimum: hasMinimum(deleted) };
         if (resources === undefined) {
-            const isRetained = recorded?.lifecycle?.retainOnDelete === true;
-            return recorded !== undefined && isSelected(recorded.urn) && !isRetained && !permitsDestroy(recorded);
+            if (recorded === undefined || !isSelected(recorded.urn) || recorded.lifecycle?.retainOnDelete) return;
+            return { urn: undefined, mayBeLast: permitsDestroy(recorded), hasMinimum: false };
         }
-        const stored = resources.find(({ outputs }) => outputs["memberId"] === memberId);
-        if (stored === undefined || stored.retainOnDelete || stored.hasDeletedWith) return false;
-        // A secret value is encrypted, and may be the permission.
-        const isSecret = typeof stored.outputs["onLastController"] === "object";
-        return isSelected(stored.urn) && !isSecret && !mayEndCluster(stored.outputs);
+        if (stored === undefined || stored.retainOnDelete || stored.hasDeletedWith || !isSelected(stored.urn)) return;
+        const { urn, outputs } = stored;
+        const isSecret = typeof outputs["onLastController"] === "object";
+        return { urn, mayBeLast: isSecret || mayEndCluster(outputs), hasMinimum: hasMinimum(outputs) };
     };
-    if (!cluster.members.every(leavesWithoutPermission)) return undefined;
+    return cluster.members.flatMap((member) => {
+        const leaving = findLeaving(member);
+        return leaving ? { ...leaving, health: member.health } : [];
+    });
+}
 
-    const permission = controllers.some(({ lifecycle }) => lifecycle?.component !== undefined)
-        ? '`onDestroy: "reset"` on the control plane'
-        : '`onLastController: "reset"` on every controller, without a `cluster.minControllers`';
-    const what = "this run would remove every controller, which destroys the cluster, and nothing permits that";
-    const advice = adviceText([
-        command.name === "destroy" ? undefined : "Put the nodes back into the program.",
-        `To destroy the cluster and all its data, set ${permission}. Store that with \`pulumi up\`, then run again.`,
-        STOP_MANAGING_ADVICE,
-    ]);
-    return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
+/** Why one of the deletes would be refused, in some order that Pulumi may choose. */
+function describeObstacle(leaving: readonly LeavingController[], { command, resources }: RunFacts): string | undefined {
+    if (!leaving.some(({ mayBeLast }) => mayBeLast)) return "nothing permits that";
+    // An unhealthy controller leaves before the others, whatever its limit.
+    const live = leaving.filter(({ health }) => health !== "unhealthy");
+    if (leaving.length > 1 && live.some((one) => one.hasMinimum)) return "`cluster.minControllers` forbids that";
+    const precedesAnother = (urn: string): boolean =>
+        leaving.flatMap((one) => one.urn ?? []).some(findDeletedAfter(command, resources ?? [], urn));
+    const unordered = live
+        .flatMap(({ urn, mayBeLast }) => (mayBeLast ? [] : (urn ?? [])))
+        .filter((urn) => !precedesAnother(urn));
+    if (unordered.length === 0) return undefined;
+    return `Pulumi may delete a controller last that does not permit that: ${shortList(unordered.map(nameOfUrn))}`;
 }

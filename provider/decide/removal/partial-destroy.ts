@@ -12,7 +12,7 @@ import { findSpared, findUnresolvedExclusion } from "../../model/program/selecti
 import type { StoredResource } from "../../model/program/stack-state";
 import { recordedControllers, recordedWorkers, type RecordedNode } from "../identity/recorded-nodes";
 import { type DepartingNode, parseLifecycle } from "../../model/program/intent";
-import { asString, type RawObject, asNonEmptyString } from "../../model/raw-object";
+import { asNumber, asString, objectAt, type RawObject, asNonEmptyString } from "../../model/raw-object";
 import { compareMachineIds } from "../../model/membership/machine-id";
 
 export interface CommandFacts {
@@ -65,6 +65,10 @@ export function findPartialDestroy(
         }
         const outputs = stored.map((resource) => resource.outputs);
         if (!outputs.some(mayEndCluster)) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        const isLimited = ({ id, health }: Member): boolean =>
+            health !== "unhealthy" && hasMinimum(outputs.find(({ memberId }) => memberId === memberIdToHex(id)));
+        if (cluster.members.length > 1 && cluster.members.some(isLimited))
+            return "`cluster.minControllers` keeps a controller";
         const member = findMemberOutside([...outputs, ...deletedNodes], cluster);
         if (member !== undefined)
             return `the controller ${member.peerHosts.join(", ")} is not in the state of this stack`;
@@ -115,6 +119,11 @@ export function listRecordedNodes(
 
 export function mayEndCluster({ onLastController, lifecycle }: RawObject): boolean {
     return onLastController === "reset" || parseLifecycle(lifecycle).resetsOnDestroy === true;
+}
+
+/** True if a healthy controller's stored limit keeps it from leaving a cluster of two. */
+export function hasMinimum(outputs: unknown): boolean {
+    return (asNumber(objectAt(outputs, "cluster")["minControllers"]) ?? 1) > 1;
 }
 
 /** Such a controller outlasts the run, and may have no Node. A create that failed may have stored only its address. */

@@ -54,6 +54,16 @@ export function findSpared(
         targets.length > 0 && !isTargeted(urn) ? `\`--target\` leaves out ${nameOfUrn(urn)}` : reasons.get(urn);
 }
 
+/** Returns a test for the resources that Pulumi deletes only after `urn`: those that its exclusion would spare. */
+export function findDeletedAfter(
+    command: PulumiCommand,
+    resources: readonly StoredResource[],
+    urn: string,
+): (other: string) => boolean {
+    const whySpared = findSpared({ ...command, targets: [], excludes: [urn], ignoresProtect: true }, resources);
+    return (other) => other !== urn && whySpared(other) !== undefined;
+}
+
 /** The flag of an exclusion whose reach the state does not show. `resources` is undefined if it cannot be read. */
 export function findUnresolvedExclusion(
     { name, excludes, excludesProtected }: PulumiCommand,

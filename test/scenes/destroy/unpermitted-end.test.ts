@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { MkeControllerNode, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import type { SceneProgram } from "../../world/engine/scene-program";
 
@@ -7,11 +7,22 @@ const REFUSED = /would remove every controller, which destroys the cluster, and 
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" } as const;
 const PLAIN = { ...COMPONENTS, plain: true } as const;
 const SMALL = { cp: "c1", pools: { pool: "w1 w2" } } as const;
+const MAY_BE_LAST: object = { onLastController: "reset" };
 
 const renamedPlane: NonNullable<SceneProgram["declare"]> = (shared, hosts) => {
     const plane = new MkeControlPlane("plane", { ...shared, adopt: "takeOver", hosts: hosts("cp") });
     const pool = new MkeWorkerPool("pool", { ...shared, cluster: plane.cluster, hosts: hosts("pool") });
     return [...Object.values(plane.nodes), ...Object.values(pool.nodes)];
+};
+
+const chainOfControllers: NonNullable<SceneProgram["declare"]> = (shared, hosts) => {
+    const controllers = Object.values(hosts("cp"));
+    const nodes: MkeControllerNode[] = [];
+    for (const [index, host] of controllers.entries()) {
+        const args = { ...shared, ...(index === 0 && MAY_BE_LAST), host, cluster: { controllers } };
+        nodes.push(new MkeControllerNode(`c${index + 1}`, args, { dependsOn: nodes.slice(-1) }));
+    }
+    return nodes;
 };
 
 function followingTheAdvice(name: string, start: SceneCase["start"], input: string): SceneCase {
@@ -34,6 +45,47 @@ function followingTheAdvice(name: string, start: SceneCase["start"], input: stri
 describeScenes("a run that would end the cluster without permission", __filename, [
     followingTheAdvice("plain resources", PLAIN, "onLastController"),
     followingTheAdvice("components' nodes", COMPONENTS, "onDestroy"),
+    {
+        title: "erases nothing while a controller without the permission could be the last",
+        start: { ...PLAIN, per: { c1: MAY_BE_LAST } },
+        async play(scene) {
+            for (const options of [{}, { parallel: 1 }])
+                assert.match(await scene.destroy(options), /last that does not permit that: c2, c3[^]*on every plain/);
+            assert.deepEqual(scene.erased, []);
+            await scene.up({ plane: MAY_BE_LAST });
+            assert.deepEqual([await scene.destroy(), scene.erased.length], ["", 5]);
+        },
+    },
+    {
+        title: "is not the destroy of controllers that depend on one with the permission",
+        start: { cp: "c1 c2 c3", declare: chainOfControllers },
+        async play(scene) {
+            assert.deepEqual([await scene.destroy(), scene.erased], ["", ["c3", "c2", "c1"]]);
+        },
+    },
+    {
+        title: "erases nothing until a stored `cluster.minControllers` is removed",
+        start: { ...PLAIN, plane: { ...MAY_BE_LAST, cluster: { minControllers: 2 } } },
+        async play(scene) {
+            for (const options of [{}, { parallel: 1 }, { failsExport: true } as const])
+                assert.match(await scene.destroy(options), /and `cluster.minControllers` forbids that[^]*without a/);
+            assert.deepEqual(scene.erased, []);
+            await scene.up({ plane: { cluster: {} } });
+            assert.deepEqual([await scene.destroy(), scene.erased.length], ["", 5]);
+        },
+    },
+    {
+        title: "is not the destroy of a control plane whose dead, dropped controller has stored no permission @long",
+        start: { cp: "c1 c2 c3" },
+        async play(scene) {
+            const { address } = scene.sim.getHost("c3");
+            scene.sim.getHost("c3").powerOff();
+            await scene.wait();
+            assert.match(await scene.tryUp({ cp: "c1 c2", plane: { onDestroy: "reset" } }), /^cp-n3: .*unreachable/);
+            assert.equal(await scene.destroy({ env: { PULUMI_MKE_REMOVE_UNREACHABLE: address } }), "");
+            assert.deepEqual(scene.erased, ["c2", "c1"]);
+        },
+    },
     {
         title: "erases nothing if the program is empty by mistake, and the revert changes nothing",
         start: PLAIN,
