@@ -73,8 +73,8 @@ describeEngine(ADOPTING, (start) => {
         const { connection: _, ...hosts } = parse(blocksOf(ADOPTING, /^yaml$/).join("")) as Record<string, unknown>;
         const file = folder.write(sim, hosts);
         const command = commandsOf(ADOPTING).join("\n");
-        const [, flags = ""] = /convert hosts\.yaml (.*) > index\.ts/.exec(command) ?? [];
-        const { stdout: generated, stderr } = await pulumiMke(["convert", file, ...flags.split(" ")]);
+        const [, flags = ""] = /convert hosts\.yaml (.*)> index\.ts/.exec(command) ?? assert.fail(command);
+        const { stdout: generated, stderr } = await pulumiMke(["convert", file, ...(flags.match(/\S+/g) ?? [])]);
         assert.equal(stderr, "");
         await engine.up(asProgram(generated, {}));
         const unlocked = generated.replaceAll('adopt: "required",', "");
