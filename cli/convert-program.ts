@@ -10,6 +10,7 @@ import {
 } from "../provider/hosts-file";
 import { objectOrEmpty, type RawObject } from "../provider/model/raw-object";
 import { type Code, code, comment } from "./code";
+import { SecretConfiguration } from "./convert-secrets";
 import { ExpressionBuilder } from "./convert-values";
 
 /**
@@ -28,15 +29,21 @@ export function generateProgram(
     naming: NamingScheme = "address",
 ): string {
     const expressions = new ExpressionBuilder(file.variables, directory);
+    const secrets = new SecretConfiguration(file.variables);
     // Private keys and local paths become expressions, which the generated program evaluates.
     const hostList = resolveLocalFiles(file.hostList, () => expressions);
     const { hosts } = hostList;
     // The program declares one `connection` constant. All inputs with the same connection settings refer to it.
     const referenceHost = hosts.find(({ kind }) => kind === "controller") ?? hosts[0];
     const sharedConnection = referenceHost?.inputs["connection"];
-    const buildArguments = (inputs: RawObject): unknown => {
+    const { connection: sharedSettings } = secrets.replaceCredentials(
+        { connection: sharedConnection },
+        `of ${String(referenceHost?.inputs["host"])}`,
+    );
+    const buildArguments = (inputs: RawObject, owner: string): unknown => {
         const usesSharedConnection = isDeepStrictEqual(inputs["connection"], sharedConnection);
-        return expressions.convertValue(usesSharedConnection ? { ...inputs, connection: code`connection` } : inputs);
+        const ownInputs = usesSharedConnection ? { ...inputs, connection: code`connection` } : inputs;
+        return expressions.convertValue(secrets.replaceCredentials(ownInputs, owner));
     };
     const warnings = warningsByHost(file);
     const warningCommentsFor = (entryPath: string): Code[] =>
@@ -53,12 +60,12 @@ export function generateProgram(
         return [
             code``,
             ...warningCommentsFor(yamlPath.join()),
-            code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args)});`,
+            code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args, `of ${String(host)}`)});`,
         ];
     });
     const constants = [
-        code`const connection = ${expressions.convertValue(sharedConnection, "connection")};`,
-        code`const cluster = ${buildArguments(buildClusterInput(hostList, overrides))};`,
+        code`const connection = ${expressions.convertValue(sharedSettings, "connection")};`,
+        code`const cluster = ${buildArguments(buildClusterInput(hostList, overrides), "of the cluster")};`,
     ];
     const lines = [
         comment(
@@ -68,7 +75,9 @@ export function generateProgram(
         comment('`adopt: "required"` refuses a blank host. Delete it before you add or replace a node.'),
         ...[...new Set(hosts.flatMap(({ inputs }) => notesOnOpenSsh(inputs)))].map(comment),
         ...warningCommentsFor(WHOLE_FILE),
+        ...secrets.imports(),
         ...expressions.preamble(),
+        ...secrets.definitions(),
         code``,
         ...constants,
         ...resources,
