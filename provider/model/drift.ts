@@ -35,8 +35,9 @@ type InputFinding =
     | ValueFinding
     | { readonly kind: "environment" }
     | Finding<"unapplied-input" | "settings-to-load" | "settings-unloaded">
-    | Finding<"taint" | "label-missing" | "label-undeclared", "node">
+    | Finding<"taint" | "annotation" | "label-missing" | "label-undeclared", "node">
     | Finding<"label", "node" | "actual" | "desired">
+    | Finding<"never-had" | "version-unapplied", "advice">
     | Finding<"stale-api-server", "reason">;
 
 /** The faults that the probe itself finds. Their subject is a path. */
@@ -132,7 +133,7 @@ export function isOperationDrift({ kind }: Drift): boolean {
 
 /** True for drift that every controller has. */
 export function isClusterDrift({ kind }: Drift): boolean {
-    return kind === "ghost" || kind === "foreign-ghost" || kind === "cluster-field" || kind === "upgrade-abandoned";
+    return ["ghost", "foreign-ghost", "cluster-field", "upgrade-abandoned", "version-unapplied"].includes(kind);
 }
 
 export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {

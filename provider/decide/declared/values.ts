@@ -1,14 +1,16 @@
 /** Gives each declared value that differs on the host one outcome, from the table `OUTCOMES`. */
+import { isDeepStrictEqual } from "node:util";
 import { adviceText } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
+import type { Drift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import { readReplacedValues } from "../../model/settings/config-edit";
 import { formatPath } from "../../model/settings/config-fields";
 import type { ValueDrift } from "../../model/settings/declared-values";
 import { findSettingRow, isReadAtStart } from "../../model/settings/table";
-import { differingNames, settingsOf } from "../host/applied-inputs";
+import { differingNames, findUnappliedSettings, settingsOf } from "../host/applied-inputs";
 import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
 import { versionProblems } from "../health/cluster-health";
@@ -45,17 +47,20 @@ type Occasion = "repair" | "edit" | "unannounced";
  * - `restore`: written as a change of settings, whose rollback returns to the manual value.
  * - `apply`: written for the first time.
  * - `refuse`: reported. A change of settings tries to write it and is refused, so k0s never starts with the manual value.
- * - `report`, `warn`, `postpone`: left alone, with reported drift, with a warning, or until the next update.
+ * - `report`, `advise`: left alone, with reported drift that names the obstacle, or the way to apply the value.
+ * - `postpone`: left alone until the next update.
  */
-type Outcome = "restore" | "apply" | "refuse" | "report" | "warn" | "postpone";
+type Outcome = "restore" | "apply" | "refuse" | "report" | "advise" | "postpone";
 
 const OUTCOMES: Readonly<Record<Case, Readonly<Record<Occasion, Outcome>>>> = {
-    "never-had": { repair: "warn", edit: "apply", unannounced: "warn" },
+    "never-had": { repair: "advise", edit: "apply", unannounced: "advise" },
     fixed: { repair: "refuse", edit: "refuse", unannounced: "report" },
     unsafe: { repair: "report", edit: "report", unannounced: "report" },
     blocked: { repair: "report", edit: "restore", unannounced: "report" },
     restorable: { repair: "restore", edit: "restore", unannounced: "postpone" },
 };
+
+const MAX_NAMES_SHOWN = 20;
 
 /** `previous` holds the inputs of the last successful run. `mayRestart`: the node's `diff` has announced a restart. */
 export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRestart = true): ValueDrift {
@@ -78,18 +83,22 @@ export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRest
     const writesAll = isEdit || facts.actualValues?.config === undefined;
     const fields = writesAll ? differences.flatMap(({ field }) => field ?? []) : settledFields(facts, previous);
     const isAdopted = ownershipMarkerOf(host)?.lacking !== undefined || state.origin === "adopted";
+    const lacking = isAdopted && declaresValues(inputs) ? namesOf(select("advise")) : undefined;
     return {
         restored: restored.map(({ drift }) => drift),
-        reported: select("report", "refuse").map(({ drift, obstacle = restartObstacle ?? "" }) => ({
-            ...drift,
-            obstacle,
-        })),
+        reported: [
+            ...select("report", "refuse").map(({ drift, obstacle = restartObstacle ?? "" }) => ({
+                ...drift,
+                obstacle,
+            })),
+            ...lackingValuesDrift(facts, previous, lacking),
+        ],
         restoredFields: restored.flatMap(({ field }) => field ?? []),
         restoredFlags: namesOf(restored.filter(({ kind }) => kind === "flag")),
         restoresEnvironment: restored.some(({ kind }) => kind === "variable"),
         keptFields: fields.map(({ path }) => path).filter((path) => !written.includes(formatPath(path))),
         keptFiles: namesOf(differences.filter(({ kind }) => kind === "key-file")),
-        lacking: isAdopted && declaresValues(inputs) ? namesOf(select("warn")) : undefined,
+        lacking,
     };
 }
 
@@ -119,20 +128,43 @@ export function listLackingAtAdoption(facts: NodeFacts): string[] | undefined {
     return declaresValues(facts.inputs) ? namesOf(differences.filter(({ kind }) => kind !== "key-file")) : undefined;
 }
 
-/** `lacking` names the declared values that the node has never had. */
-export function lackingValuesWarning(
-    { host, cluster, nodeName, inputs, actualValues }: NodeFacts,
-    lacking: readonly string[] = [],
-): string | undefined {
-    const taints = listUnappliedTaints(findNodeOfHost(host, cluster, nodeName), inputs.taints);
-    const names = [...lacking, ...taints.map((id) => `taint ${id}`)];
+/** The adoption's warning. `lacking` names the declared values that the node has never had. */
+export function lackingValuesWarning(facts: NodeFacts, lacking: readonly string[] = []): string | undefined {
+    const names = [...lacking, ...listLackingTaints(facts)];
     if (names.length === 0) return undefined;
-    const advice = new Set(names.map((name) => applyAdviceFor(name, encryptionFileOf(actualValues?.config))));
     return formatMessage({
         what: "the node was adopted as it was, and keeps its own values instead of the program's",
-        evidence: shortList(names, 20),
-        advice: [...advice],
+        evidence: shortList(names, MAX_NAMES_SHOWN),
+        advice: [...groupByAdvice(facts, names).keys()],
     });
+}
+
+/** The same as drift, with one entry for each way to end it. Omits the taints if this update sets them. */
+function lackingValuesDrift(facts: NodeFacts, previous: NodeInputs, lacking: readonly string[] = []): Drift[] {
+    const { host, inputs, hasPartialInputs } = facts;
+    // The inputs of a hosts file are not those that the node's owner has applied.
+    if (hasPartialInputs === true) return [];
+    const setsTaints =
+        !isDeepStrictEqual(previous.taints, inputs.taints) || findUnappliedSettings(host, inputs).includes("taints");
+    const groups = groupByAdvice(facts, [...lacking, ...(setsTaints ? [] : listLackingTaints(facts))]);
+    return [...groups].map(([advice, names]) => ({
+        kind: "never-had",
+        subject: shortList(names, MAX_NAMES_SHOWN),
+        advice: advice.replaceAll("\n", " "),
+    }));
+}
+
+function listLackingTaints({ host, cluster, nodeName, inputs }: NodeFacts): string[] {
+    return listUnappliedTaints(findNodeOfHost(host, cluster, nodeName), inputs.taints).map((id) => `taint ${id}`);
+}
+
+function groupByAdvice({ actualValues }: NodeFacts, names: readonly string[]): Map<string, string[]> {
+    const groups = new Map<string, string[]>();
+    for (const name of names) {
+        const advice = applyAdviceFor(name, encryptionFileOf(actualValues?.config));
+        groups.set(advice, [...(groups.get(advice) ?? []), name]);
+    }
+    return groups;
 }
 
 /** No update overwrites a file that pulumi-mke did not create, or changes a fixed setting. */

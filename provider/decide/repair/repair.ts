@@ -62,6 +62,7 @@ import {
     NO_REPAIR,
 } from "./repair-plan";
 import { usesRemovedController } from "../api-access/stranded-workers";
+import { unappliedVersionDrift } from "../upgrade/unapplied-version";
 import { isBrieflyNotReady } from "../dead-nodes/liveness";
 
 export type { Repair, RepairSituation } from "./repair-plan";
@@ -84,12 +85,16 @@ export function planNodeRepair(situation: RepairSituation): Repair {
         planSettingsRepair(situation, scenario.scenario),
         planValueRepair(situation, scenario.scenario),
     );
-    const ghostReport = reportOnly(ghostDrift(situation.ghosts ?? [], cluster, situation.owner));
+    const { requested, hasPartialInputs } = situation;
+    const clusterReport = reportOnly([
+        ...ghostDrift(situation.ghosts ?? [], cluster, situation.owner),
+        ...(requested && !hasPartialInputs ? unappliedVersionDrift(requested, host, cluster) : []),
+    ]);
     const repair = mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
         mergeRepairs(
             mergeRepairs(planMetadataRepair(situation, scenario.scenario), planNewMachineId(situation)),
-            ghostReport,
+            clusterReport,
         ),
     );
     return isInstalledInThisCluster(scenario.scenario) ? withStartRepair(repair, situation) : repair;

@@ -13,7 +13,6 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
 import type { Impact } from "../../model/rollout/impact";
-import { lackingValuesWarning } from "../declared/values";
 import { directoriesToStore } from "../host/layout";
 import { differingSharedFlags } from "../host/shared-flags";
 import type { Repair } from "../repair/repair-plan";
@@ -42,10 +41,7 @@ const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than 
  * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
  * node manually. `shouldRecheck` means that the state may be transient, so the caller should observe it again.
  */
-export type DriftDecision = Pick<
-    Repair,
-    "drift" | "values" | "reported" | "action" | "shouldRecheck" | "recheckSeconds"
-> &
+export type DriftDecision = Pick<Repair, "drift" | "reported" | "action" | "shouldRecheck" | "recheckSeconds"> &
     Pick<Plan, "briefOutage">;
 
 export function decideDrift(facts: Facts): DriftDecision {
@@ -165,18 +161,16 @@ export function withDrift<T extends ObservedOutputs>(
  * Problems that are reported as warnings rather than drift. No update can repair them, and as drift they would make the
  * preview show a change for a working node.
  */
-export function refreshWarnings(facts: Facts, { action, values }: DriftDecision): string[] {
+export function refreshWarnings(facts: Facts, { action }: DriftDecision): string[] {
     const { host, cluster, state, nodeName } = facts;
     const isManagedHost = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renameRefusal = isManagedHost ? refuseRestartIfRenamed(host, nodeName) : undefined;
     const renameWarnings = renameRefusal ? [formatMessage(renameRefusal)] : [];
-    const lackingWarning =
-        isManagedHost && values ? lackingValuesWarning({ ...facts, host }, values.lacking) : undefined;
     const sealWarning = isManagedHost && hasSeveralVoters(cluster) ? unsealedWarning(host) : undefined;
     return [
         ...certificateWarnings(host ?? {}, cluster.now),
         ...renameWarnings,
-        ...[lackingWarning, sealWarning].filter((warning) => warning !== undefined),
+        ...(sealWarning === undefined ? [] : [sealWarning]),
         ...sharedFlagWarnings(facts),
     ];
 }

@@ -5,6 +5,8 @@
  * once. For example, the first attempt for w1 finds that k0s must restart, and only returns a queue. The caller
  * (rolling-update.ts) waits in that queue for w1's "turn", then tries again with `attempt.hasTurn` set.
  */
+import { undefinedIfEmpty } from "../../basics/omit-undefined";
+import { withoutOutdatedVersion } from "../../decide/upgrade/unapplied-version";
 import { formatMessage } from "../../basics/message";
 import { isFailure, type MkeError, reasonOf, UNREACHABLE } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
@@ -158,6 +160,7 @@ async function updateJoinedNode(node: NodeWithState, options: AttemptOptions): P
 export function storeInputs({ olds, newInputs }: UpdateRequest): UpdateResult {
     const outs = buildNodeOutputs(newInputs, {
         ...pickObservedOutputs(olds),
+        reported: undefinedIfEmpty(withoutOutdatedVersion(olds.reported ?? [], newInputs)),
         hostKey: hostKeyToPin(expandControllers(newInputs), olds.hostKey),
     });
     if (newInputs.role === "worker" || olds.lifecycle !== undefined) return { kind: "finished", outs };

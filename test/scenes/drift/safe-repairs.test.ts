@@ -169,8 +169,7 @@ describeScenes("a repair with the checks of an edit", __filename, [
             await scene.up(withSpec(quota(GIB), { restartTriggers: ["1"] }));
             editFile(c1, MARKER_PATH, (text) => JSON.stringify({ ...JSON.parse(text), lacking: undefined }));
             await scene.refresh();
-            assert.deepEqual(storedDrift(scene), []);
-            assert.match(scene.warnings, /keeps its own values/);
+            assert.match(storedDrift(scene).join("\n"), /^c1: not repaired by up: .*keeps its own values[^\n]*$/);
         },
     },
     {

@@ -50,7 +50,7 @@ function forgetNodes({ sim, stack }: Scene): void {
 
 describeScenes("declared values that differ on the host", __filename, [
     {
-        title: "an adopted node keeps the values that it never had, with a warning, and gets back those that it had",
+        title: "an adopted node keeps the values that it never had, reports them, and gets back those that it had",
         start: THREE,
         async play(scene) {
             const [c2, w1] = [scene.sim.getHost("c2"), scene.sim.getHost("w1")];
@@ -68,15 +68,21 @@ describeScenes("declared values that differ on the host", __filename, [
             };
             const extraArgs = { "audit-log-maxage": "30", "event-ttl": "declared-secret" };
             const program = { per: { c2: { k0sConfig: { spec: { api: { extraArgs } } } } }, args: { pool: worker } };
-            const assertWarned = (): void => {
-                assert.match(scene.warnings, /program's\s+spec\.api\.extraArgs\.event-ttl\n/);
-                assert.match(scene.warnings, /program's\s+--iptables-mode, \/etc\/issue, taint tier:NoSchedule\n/);
+            const isNeverHad = (drift: string): boolean => drift.includes("keeps its own values");
+            /** Checks the drift of the values that the nodes never had, and returns the rest. */
+            const otherDrift = async (): Promise<string[]> => {
+                const drift = await refreshedDrift(scene);
+                assert.deepEqual(
+                    drift.filter(isNeverHad).map((entry) => /program's: (.*?)\. To /.exec(entry)?.[1]),
+                    [EVENT_TTL, "--iptables-mode, taint tier:NoSchedule", "/etc/issue"],
+                );
                 assert.doesNotMatch(scene.log.join("\n"), /-secret/);
+                return drift.filter((entry) => !isNeverHad(entry));
             };
             await scene.up(program);
-            assertWarned();
-            assert.deepEqual(await refreshedDrift(scene), []);
-            assertWarned();
+            assert.match(scene.warnings, /program's\s+spec\.api\.extraArgs\.event-ttl\n/);
+            assert.match(scene.warnings, /program's\s+--iptables-mode, \/etc\/issue, taint tier:NoSchedule\n/);
+            assert.deepEqual(await otherDrift(), []);
 
             editConfig(c2, MAX_AGE, undefined);
             editUnit(w1, (text) => text.replace(" --debug=true", "").replace("GOGC=50", "GOGC=400"));
@@ -84,7 +90,7 @@ describeScenes("declared values that differ on the host", __filename, [
             editFile(w1, "/etc/motd", () => "goodbye");
             const reported =
                 "w1: not repaired by up: file /etc/motd differs from the program (pulumi-mke did not create it)";
-            assert.deepEqual(await refreshedDrift(scene), [
+            assert.deepEqual(await otherDrift(), [
                 EDITED,
                 "w1: flag --debug of the k0s service differs from the program",
                 reported,
@@ -98,8 +104,7 @@ describeScenes("declared values that differ on the host", __filename, [
                 ["debug", "iptables-mode"].map((name) => w1.units.installed?.flag(name)),
                 ["true", undefined],
             );
-            assert.deepEqual(await refreshedDrift(scene), [reported]);
-            assertWarned();
+            assert.deepEqual(await otherDrift(), [reported]);
         },
     },
     {

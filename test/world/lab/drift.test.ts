@@ -1,5 +1,6 @@
 /** Changes running nodes by hand, and tests what `pulumi refresh` reports and what `pulumi up` repairs. */
 import assert from "node:assert/strict";
+import { posix } from "node:path";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { ADD_GHOST, BINARY, type Change, FILE, FURTHER, GHOST, REPAIRED, REPORTED } from "./drift-changes";
@@ -10,7 +11,7 @@ import { joinManually } from "./manual-join";
 
 const CLUSTER = { controllers: [c1, c2, c3], workers: [w1, w2] } as const;
 const NODES = [...CLUSTER.controllers, ...CLUSTER.workers];
-/** The adopted nodes never had these values, which is not drift. */
+/** The adopted nodes c1 and w1 never had these values. */
 const PROGRAM: DesiredNodes = {
     ...CLUSTER,
     controllerInputs: {
@@ -49,9 +50,16 @@ describeOnOwnLab("drift on real k0s", { controllers: CLUSTER.controllers }, (lab
         assert.deepEqual(await refresh(), { status: 0, found: new Map() });
     }
 
-    it("finds no drift on adopted and joined nodes", async () => {
+    it("reports the values that adopted nodes never had, and no drift once the advice is followed", async () => {
         await bootMachine(w2);
         await joinManually(w1, c1, { k0s: k0sUnderTest().localPath, isWorker: true });
+        await lab().saveProgram(PROGRAM);
+        await up();
+        const { found } = await refresh();
+        for (const node of [c1, w1]) assert.match(found.get(node) ?? "", /keeps its own values/);
+        await runOn(w1, `mkdir -p ${posix.dirname(FILE)} && printf 'for the lab' > ${FILE}`);
+        await lab().saveProgram({ ...CLUSTER, workerInputs: { ...PROGRAM.workerInputs, installFlags: WORKER_FLAGS } });
+        await up();
         await lab().saveProgram(PROGRAM);
         await up();
         await assertClean();

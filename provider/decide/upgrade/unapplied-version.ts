@@ -1,0 +1,37 @@
+/** Without `upgrade: "in-place"`, `k0s.version` applies only to new nodes, so raising it alone upgrades nothing. */
+import type { ClusterFacts } from "../../model/cluster";
+import type { Drift } from "../../model/drift";
+import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { compareVersions, isOlder, isSameKubernetesVersion } from "../../model/versions/k0s-version";
+import { upgradeTarget } from "../../model/versions/upgrade";
+import { controllerVersions } from "./controller-versions";
+
+type VersionInputs = Pick<NodeInputs, "k0s" | "upgrade">;
+
+/** Reports a version that is newer than every node's. Once one node has it, a rollout by other means has begun. */
+export function unappliedVersionDrift(inputs: VersionInputs, host: HostFacts, cluster: ClusterFacts): Drift[] {
+    const declared = versionWithoutUpgrade(inputs);
+    if (declared === undefined || host.status.state !== "responding") return [];
+    const newest = [host.status.version, ...controllerVersions(cluster)].sort(compareVersions).at(-1) ?? declared;
+    // A kubelet does not report k0s's build, so it tells nothing about a version that differs only in that.
+    const hasDeclaredKubelet = cluster.nodes.some(
+        ({ kubeletVersion = newest }) =>
+            !isSameKubernetesVersion(kubeletVersion, newest) &&
+            (isSameKubernetesVersion(kubeletVersion, declared) || isOlder(declared, kubeletVersion)),
+    );
+    if (!isOlder(newest, declared) || hasDeclaredKubelet) return [];
+    const upgrade = cluster.mke ? "use mkectl" : 'set `upgrade: "in-place"`';
+    const advice = `To upgrade, ${upgrade}; otherwise set \`k0s.version\` to ${newest}`;
+    return [{ kind: "version-unapplied", subject: declared, advice }];
+}
+
+/** Drops stored drift about a version that the inputs no longer leave unapplied. Such an edit contacts no host. */
+export function withoutOutdatedVersion(reported: readonly Drift[], inputs: VersionInputs): Drift[] {
+    const declared = versionWithoutUpgrade(inputs);
+    return reported.filter((entry) => entry.kind !== "version-unapplied" || entry.subject === declared);
+}
+
+function versionWithoutUpgrade(inputs: VersionInputs): string | undefined {
+    return upgradeTarget(inputs) === undefined ? inputs.k0s.version : undefined;
+}
