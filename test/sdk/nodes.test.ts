@@ -162,6 +162,26 @@ describe("secrets in arguments", () => {
         assert.deepEqual(await secretsOf(environment), ["HTTP_PROXY", "NO_PROXY"]);
     });
 
+    it("are a chart's values, a repository's password and authPass, and nothing else of k0sConfig", async () => {
+        const chart = { name: "db", values: "password: a" };
+        const helm = { charts: [chart, { name: "plain" }], repositories: [{ name: "r", password: "b" }] };
+        const keepalived = { vrrpInstances: [{ virtualIPs: [], authPass: "c" }] };
+        const spec = { extensions: { helm }, network: { controlPlaneLoadBalancing: { keepalived } } };
+        const args = { host: "10.0.2.1", cluster: CLUSTER, k0sConfig: { spec } };
+        const marked = (buildNodeProperties("c1", args) as unknown as typeof args).k0sConfig.spec;
+        const { charts, repositories } = marked.extensions.helm;
+        const entries = [
+            ...charts,
+            ...repositories,
+            ...marked.network.controlPlaneLoadBalancing.keepalived.vrrpInstances,
+        ];
+        assert.deepEqual(await Promise.all(entries.map(secretsOf)), [["values"], [], ["password"], ["authPass"]]);
+        assert.deepEqual(await resolveOutput(pulumi.output(marked)), spec);
+
+        const late = { ...args, host: "10.0.2.2", k0sConfig: pulumi.output({ spec }) };
+        assert.ok(await pulumi.isSecret(pulumi.output([buildNodeProperties("c2", late)["k0sConfig"]])));
+    });
+
     it("are the address of a download with a login or a signature in it, and no other", async () => {
         let made = 0;
         const hidden = async (downloadUrl: pulumi.Input<string>): Promise<string[]> => {

@@ -8,6 +8,7 @@ const SECRET_FIELDS = new Set([
     "password",
     "sudoPassword",
     "passphrase",
+    "authPass",
     "downloadUrl",
     "environment",
     "content",

@@ -42,7 +42,8 @@ export function printStackExport(
             ...(secretInputs.includes("host") && { controllers: ENCRYPTED }),
         };
         const connection = withEncryptedCredentials(values["connection"]);
-        return { ...values, connection, cluster, ...Object.fromEntries(secrets) };
+        const config = values["k0sConfig"] === undefined ? {} : { k0sConfig: withEncryptedLists(values["k0sConfig"]) };
+        return { ...values, connection, cluster, ...config, ...Object.fromEntries(secrets) };
     };
     const exportResource = (resource: Resource) => {
         const { protect, retainOnDelete } = parseLifecycle(resource.inputs?.["lifecycle"]);
@@ -79,4 +80,13 @@ function withEncryptedCredentials(value: unknown): unknown {
 function urnOf({ name, inputs, outs = inputs ?? {} }: Resource): string {
     const isNode = name !== "token" && !name.endsWith("-bootstrap");
     return isNode ? buildNodeUrn(String(outs["owner"]), nodeKindOf(outs["role"])) : name;
+}
+
+/** The engine encrypts the whole list that holds a chart's values or an `authPass`. */
+function withEncryptedLists(config: unknown, name = ""): unknown {
+    const field = { charts: "values", repositories: "password", vrrpInstances: "authPass" }[name];
+    if (Array.isArray(config) && field !== undefined)
+        return config.some((entry) => objectOrEmpty(entry)[field] !== undefined) ? ENCRYPTED : config;
+    if (!isObject(config)) return config;
+    return Object.fromEntries(Object.entries(config).map(([key, value]) => [key, withEncryptedLists(value, key)]));
 }
