@@ -91,9 +91,16 @@ export interface NodeArgs {
     files?: Input<Readonly<Record<string, Input<FileArgs>>>>;
     /**
      * Kubernetes labels of the Node. Must not include labels that the kubelet sets. Cannot be combined with the role
-     * `controller`. Changes apply in place and preserve labels set by other clients. Default: none.
+     * `controller`. Changes apply in place and preserve labels set by other clients. A dropped label returns to the
+     * value that the Node had before it was declared, if any. Default: none.
      */
     labels?: Input<Readonly<Record<string, Input<string>>>>;
+    /**
+     * Kubernetes annotations of the Node. Must not start with `pulumi-mke/`. Cannot be combined with the role
+     * `controller`. Changes apply in place and preserve annotations set by other clients. A dropped annotation returns
+     * to the value that the Node had before it was declared, if any. Default: none.
+     */
+    annotations?: Input<Readonly<Record<string, Input<string>>>>;
     /**
      * Taints of the Node, each `key=value:Effect` or `key:Effect`. Cannot be combined with the role `controller`.
      * Changes apply without a restart and preserve taints set by other clients. Default: none.

@@ -54,6 +54,8 @@ export interface NodeResult {
     readonly files: Output<Readonly<Record<string, HostFile>>>;
     /** The `labels` input. Excludes labels set by other clients. */
     readonly labels: Output<Readonly<Record<string, string>>>;
+    /** The `annotations` input. Excludes annotations set by other clients. */
+    readonly annotations: Output<Readonly<Record<string, string>> | undefined>;
     /** The `taints` input, as `key=value:Effect` or `key:Effect`. Excludes taints set by other clients. */
     readonly taints: Output<readonly string[]>;
     /** Taints that the program requests for registration only. */

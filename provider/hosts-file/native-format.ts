@@ -58,7 +58,7 @@ function validateHostEntry(host: Omit<HostEntry, "name">, document: YamlDocument
     checkKeyPath(document, [...host.yamlPath, "connection"], report);
 
     const inputs = { ...host.inputs };
-    for (const field of ["labels", "environment"]) {
+    for (const field of ["labels", "annotations", "environment"]) {
         const map = inputs[field];
         if (isObject(map))
             inputs[field] = Object.fromEntries(Object.entries(map).map(([key, value]) => [key, value ?? ""]));

@@ -1,6 +1,6 @@
 /**
- * Validators for labels, taints, k0s flags and paths. Each returns an error message, or undefined if the value is
- * valid.
+ * Validators for labels, annotations, taints, k0s flags and paths. Each returns an error message, or undefined if the
+ * value is valid.
  */
 import { parseSelector } from "../model/drains/selector";
 import { isDualStack } from "./connection-validators";
@@ -46,6 +46,21 @@ const KUBELET_LABELS = new Set(["kubernetes.io/hostname", "kubernetes.io/os", "k
 export function validateLabelKey(key: string): string | undefined {
     if (KUBELET_LABELS.has(key)) return `contains ${key}, which the kubelet sets itself`;
     return isQualifiedName(key) ? undefined : `contains ${quote(key)}, which is not a label key ([prefix/]name)`;
+}
+
+/** Kubernetes keeps resetting these annotations. */
+const KUBERNETES_ANNOTATIONS = new Set([
+    "alpha.kubernetes.io/provided-node-ip",
+    "csi.volume.kubernetes.io/nodeid",
+    "node.alpha.kubernetes.io/ttl",
+    "volumes.kubernetes.io/controller-managed-attach-detach",
+]);
+
+export function validateAnnotationKey(key: string): string | undefined {
+    if (key.startsWith("pulumi-mke/")) return `contains ${quote(key)}, but pulumi-mke keeps its own records there`;
+    if (KUBERNETES_ANNOTATIONS.has(key)) return `contains ${key}, which Kubernetes sets itself`;
+    const isValid = isQualifiedName(key.replace(/[A-Z]/g, "a"));
+    return isValid ? undefined : `contains ${quote(key)}, which is not an annotation key ([prefix/]name)`;
 }
 
 export function validateLabelValue(value: string): string | undefined {

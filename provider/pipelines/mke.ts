@@ -5,10 +5,14 @@
  *
  * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
  */
+import { formerValuesOf } from "../decide/host/node-metadata";
+import { k0sUnitOf } from "../decide/identity/scenario";
+import { labelsIn } from "../decide/mke/entry-flags";
 import { expectsControllerChange } from "../decide/mke/later-changes";
 import { planFlagsChange, planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
 import { kubeletLabels } from "../model/machine/flags";
 import type { NodeInputs } from "../model/inputs";
+import { findNodeByName } from "../model/membership/node-lookup";
 import { updateMkeConfig, updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
@@ -36,7 +40,14 @@ export const updateLabelsInMke = pipeline((operation: HostOperation, previous: N
         taints: [],
         labels: kubeletLabels(labels),
     });
-    const planHostsChange = planFlagsChange([settingsOf(previous)], settingsOf(operation.inputs.labels));
+    const { clusterFacts, hostFacts, inputs, nodeName } = operation;
+    // A dropped label stays in the entry if the service was installed with it before the program declared it.
+    const installed = labelsIn(k0sUnitOf(hostFacts)?.args ?? []);
+    const kept = [...formerValuesOf(findNodeByName(clusterFacts.nodes, nodeName), "labels")].filter(
+        ([key, value]) => Object.hasOwn(previous, key) && installed.includes(`${key}=${value}`),
+    );
+    const labels = { ...Object.fromEntries(kept), ...inputs.labels };
+    const planHostsChange = planFlagsChange([settingsOf(previous)], settingsOf(labels));
     return hasMke(operation) && step(updateMkeHostFlags, planHostsChange);
 });
 

@@ -60,6 +60,8 @@ export interface Operation {
     readonly valueChanges?: ValueChanges | undefined;
     /** The `files` input in the resource's state. Set for an update, and for a controller's replacement. */
     readonly previousFiles?: NodeInputs["files"] | undefined;
+    /** The labels and annotations in the resource's state. Set for an update. */
+    readonly previousMetadata?: Pick<NodeInputs, "labels" | "annotations"> | undefined;
     /** The node's `diff` has announced no restart of k0s (safety.md 42). */
     readonly keepsRunning?: boolean;
     /** Set for an update, which no waiver lets continue after its drain has timed out. */

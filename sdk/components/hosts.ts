@@ -57,6 +57,8 @@ export interface Machine {
     privateAddress?: pulumi.Input<string> | undefined;
     /** Labels of the Node, in addition to the component's. Applies only to new nodes. Default: none. */
     labels?: pulumi.Input<Readonly<Record<string, pulumi.Input<string>>> | undefined>;
+    /** Annotations of the Node, in addition to the component's. Applies only to new nodes. Default: none. */
+    annotations?: pulumi.Input<Readonly<Record<string, pulumi.Input<string>>> | undefined>;
     /** Additional resources that the node depends on. Default: none. */
     dependsOn?: pulumi.CustomResourceOptions["dependsOn"];
 }
@@ -103,14 +105,14 @@ export function withMachine<P extends NormalizedHost<object>>(
     options: MachineOptions,
 ): P {
     if (machine === undefined) return hostSpec;
-    const { host, triggers, dependsOn, nodeName, privateAddress, labels, ...extraFields } = machine(
+    const { host, triggers, dependsOn, nodeName, privateAddress, labels, annotations, ...extraFields } = machine(
         hostSpec.name,
         options,
         hostSpec.key,
     );
     const ignoredFields = Object.keys(extraFields);
     if (ignoredFields.length > 0) {
-        const supportedFields = "host, triggers, dependsOn, nodeName, privateAddress and labels";
+        const supportedFields = "host, triggers, dependsOn, nodeName, privateAddress, labels and annotations";
         void warn(
             formatMessage({
                 what: `${hostSpec.name}: \`machine\` returned ${shortList(ignoredFields)}, which is ignored`,
@@ -121,7 +123,11 @@ export function withMachine<P extends NormalizedHost<object>>(
     }
     // These inputs apply only to a new node. They are sent separately, because only the provider knows whether the node
     // is new.
-    declareMachineInputs(options.parent, hostSpec.name, omitUndefined({ nodeName, privateAddress, labels }));
+    declareMachineInputs(
+        options.parent,
+        hostSpec.name,
+        omitUndefined({ nodeName, privateAddress, labels, annotations }),
+    );
     // A plain string is not an output of the machine, so without `triggers` no input ties the node to the machine.
     if (triggers === undefined && (host === undefined || typeof host === "string"))
         throw untrackedMachineError(hostSpec.name);

@@ -18,6 +18,11 @@ export const BALANCER_EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-externa
 export const BALANCER_EXCLUSION_ANNOTATION = "pulumi-mke/excluded-from-balancers";
 /** The comma-separated keys of the labels that pulumi-mke has set. It removes only these. */
 export const LABELS_ANNOTATION = "pulumi-mke/labels";
+/** A JSON object of the values that the Node had before the program declared those labels. */
+export const FORMER_LABELS_ANNOTATION = "pulumi-mke/former-labels";
+/** The same two records for the input `annotations`. */
+export const ANNOTATIONS_ANNOTATION = "pulumi-mke/annotations";
+export const FORMER_ANNOTATIONS_ANNOTATION = "pulumi-mke/former-annotations";
 
 /** The comma-separated `key:Effect` of the taints that pulumi-mke has set. It removes only these. */
 export const TAINTS_ANNOTATION = "pulumi-mke/taints";

@@ -29,6 +29,11 @@ export function withKubeletFlags(
     ];
 }
 
+/** The entries of `--labels`, each `key=value`. */
+export function labelsIn(args: readonly string[]): string[] {
+    return allFlagValues(args, "--labels").flatMap((value) => value.split(","));
+}
+
 /**
  * Undoes what a reverted edit of `labels` has left in an entry. `managedKeys` are those that pulumi-mke last set on the
  * Node. A label that the service has always stays.
@@ -39,7 +44,6 @@ export function withoutRevertedLabels(
     serviceArgs: readonly string[],
     managedKeys: readonly string[],
 ): readonly string[] {
-    const labelsIn = (args: readonly string[]) => allFlagValues(args, "--labels").flatMap((value) => value.split(","));
     const [declared, installed] = [kubeletLabels(labels), labelsIn(serviceArgs)];
     const keyOf = (label: string): string => label.replace(/=.*/, "");
     const stale = labelsIn(flags).filter(

@@ -2,7 +2,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../identity/identity";
 import type { Scenario } from "../tables/matrix";
-import { LABELS_ANNOTATION } from "../host/names";
+import { managedKeysOf, type MetadataInput } from "../host/node-metadata";
 import { ownershipAnnotationsOf } from "../plans/plan-common";
 import { RECONFIGURE } from "../../model/host";
 import { type Drift, otherDrift } from "../../model/drift";
@@ -15,7 +15,7 @@ import { taintDrift } from "../host/taints";
 const REWRITE_METADATA = "adopt";
 
 /**
- * Detects drift in a node's ownership records, labels, taints and open effects, and plans the repair.
+ * Detects drift in a node's ownership records, labels, annotations, taints and open effects, and plans the repair.
  *
  * To keep two Pulumi resources from managing one node, ownership is recorded in the host's marker and in annotations on
  * the Node (safety.md 6). Both hold the `owner` (the resource's stack and name) and the `token` (a random ID of the
@@ -47,7 +47,8 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     drift.push(...effects.filter(({ kind }) => kind !== "workloads").map((effect) => effect.drift));
     drift.push(
         ...apiServerAnnotationDrift(host, node).map(otherDrift),
-        ...labelDrift(node, situation),
+        ...metadataDrift(node, "labels", situation),
+        ...metadataDrift(node, "annotations", situation),
         ...taintDrift(node, situation.taints, situation),
     );
     return {
@@ -59,19 +60,19 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     };
 }
 
-/** A missing Node is reported separately. */
-function labelDrift(
-    node: NodeObject | undefined,
-    { labels: desiredLabels, hasPartialInputs }: RepairSituation,
-): Drift[] {
+/** The keys that are declared or managed, and whose values differ. A missing Node is reported separately. */
+function metadataDrift(node: NodeObject | undefined, input: MetadataInput, situation: RepairSituation): Drift[] {
     if (node === undefined) return [];
-    const managedKeys = node.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
-    return [...new Set([...Object.keys(desiredLabels), ...managedKeys])].flatMap((key): Drift | Drift[] => {
-        const [actual, desired] = [node.labels[key], desiredLabels[key]];
-        if (actual === desired) return [];
-        const label = { subject: key, node: node.name };
-        if (desired === undefined) return hasPartialInputs ? [] : { kind: "label-undeclared", ...label };
-        if (actual === undefined) return { kind: "label-missing", ...label };
-        return { kind: "label", ...label, actual: JSON.stringify(actual), desired: JSON.stringify(desired) };
+    const declared = new Map(Object.entries(situation[input] ?? {}));
+    const present = new Map(Object.entries(node[input]));
+    return [...new Set([...declared.keys(), ...managedKeysOf(node, input)])].flatMap((key): Drift | Drift[] => {
+        const [actual, desired] = [present.get(key), declared.get(key)];
+        if (actual === desired || (desired === undefined && situation.hasPartialInputs)) return [];
+        const entry = { subject: key, node: node.name };
+        // The value of an annotation may be secret.
+        if (input === "annotations") return { kind: "annotation", ...entry };
+        if (desired === undefined) return { kind: "label-undeclared", ...entry };
+        if (actual === undefined) return { kind: "label-missing", ...entry };
+        return { kind: "label", ...entry, actual: JSON.stringify(actual), desired: JSON.stringify(desired) };
     });
 }

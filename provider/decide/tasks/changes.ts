@@ -36,6 +36,8 @@ export interface Changes {
     readonly restart: boolean;
     /** The Node's labels must be updated. */
     readonly labels: boolean;
+    /** The Node's annotations must be updated. */
+    readonly annotations: boolean;
     /** The Node's taints must be updated. */
     readonly taints: boolean;
 }
@@ -103,6 +105,7 @@ export function computeChanges(
             [settings, lastGoodSettingsOf(host, settings)].some((old) => requiresRestart(inputs, host, old)),
         restart: requestsRestart || isRestartOnlyOperation(interrupted),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
+        annotations: hasNode && !isDeepStrictEqual(previous.annotations, inputs.annotations),
         taints: hasNode && (!isDeepStrictEqual(previous.taints, inputs.taints) || unapplied.includes("taints")),
     };
 }

@@ -5,7 +5,15 @@ import type { Facts } from "./facts";
 import { decideRepair } from "./update";
 
 /** The inputs that a repair compares with the node. */
-const COMPARED_INPUTS = ["k0sConfig", "installFlags", "environment", "files", "labels", "taints"] as const;
+const COMPARED_INPUTS = [
+    "k0sConfig",
+    "installFlags",
+    "environment",
+    "files",
+    "labels",
+    "annotations",
+    "taints",
+] as const;
 
 /** Returns the inputs that the program has edited, and the part of `drift` that the node has without those edits. */
 export function separateEdits(

@@ -1,21 +1,22 @@
 /**
- * Records which Pulumi resource owns a node, and applies the program's labels and taints. Ownership is recorded in the
- * Node's annotations and in the host's marker. The marker also records the operation in progress, so that an
- * interrupted operation can be resumed.
+ * Records which Pulumi resource owns a node, and applies the program's labels, annotations and taints. Ownership is
+ * recorded in the Node's annotations and in the host's marker. The marker also records the operation in progress, so
+ * that an interrupted operation can be resumed.
  */
 import { isDeepStrictEqual } from "node:util";
+import { API_SERVER_ANNOTATION, OWNER_ANNOTATION, POOL_ANNOTATION, TOKEN_ANNOTATION } from "../../decide/host/names";
 import {
-    API_SERVER_ANNOTATION,
-    LABELS_ANNOTATION,
-    OWNER_ANNOTATION,
-    POOL_ANNOTATION,
-    TOKEN_ANNOTATION,
-} from "../../decide/host/names";
+    type MetadataInput,
+    type MetadataInputs,
+    type MetadataValues,
+    planMetadataChange,
+} from "../../decide/host/node-metadata";
 import { planTaintsChange, hasNoTaints, planControlPlaneTaint } from "../../decide/host/taints";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { joinRecordOf } from "../../decide/tasks/changes";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
+import type { NodeObject } from "../../model/cluster";
 import type { NodeSettings } from "../../model/host";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { annotateReplacedNodes } from "../health/successors";
@@ -38,7 +39,8 @@ export const markJoined = stage(MARK_STAGE, COMMAND_SECONDS, async (operation: H
     // If this node replaces other Nodes, note that on them, so that their removal is not mistaken for a scale-down. A
     // "rebuilt" node replaces no others: it was broken, and a repair has removed it and joined it again.
     if (operation.progress.origin !== "rebuilt") await annotateReplacedNodes(operation);
-    await applyNodeMetadata(operation, deadline);
+    // The kubelet has registered the Node with the program's labels, so they are not the Node's own.
+    await applyNodeMetadata(operation, { labels: operation.inputs.labels }, deadline);
     await captureAppliedSettings(operation, deadline);
     // Passing `undefined` clears the operation in progress from the marker.
     await writeHostMarker(operation, undefined, deadline);
@@ -56,7 +58,7 @@ export const markAdopted = stage(
     async (operation: HostOperation, apiServer: string | undefined, deadline: Deadline) => {
         await writeHostMarker(operation, undefined, deadline);
         await blankLeftoverToken(operation, deadline);
-        await applyNodeMetadata(operation, deadline, apiServer);
+        await applyNodeMetadata(operation, operation.previousMetadata ?? {}, deadline, apiServer);
     },
     { retriesApi: true },
 );
@@ -64,14 +66,24 @@ export const markAdopted = stage(
 /**
  * Annotates the Node with its owner (safety.md 6) and, for a worker, the API server that it depends on (safety.md 20).
  * Also applies the program's labels, which the kubelet does not set if the Node already existed or the labels are
- * reserved.
+ * reserved, and its annotations and taints. `previous` holds what the program has declared before.
  */
-async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
+async function applyNodeMetadata(
+    operation: HostOperation,
+    previous: MetadataInputs,
+    deadline: Deadline,
+    knownServer?: string,
+): Promise<void> {
     if (!runsWorkloads(operation)) return;
     // The API server this node's kubelet uses, from the host itself: `https://10.0.0.1:6443`.
     const apiServer =
         operation.kind === "worker" ? (knownServer ?? (await reprobe(operation, deadline)).apiServer) : undefined;
-    await applyLabels(operation, joinRecordOf(operation.hostFacts)?.labels ?? {});
+    const node = await operation.cluster.kube.node(operation.nodeName);
+    await applyMetadata(operation, node, "labels", {
+        ...joinRecordOf(operation.hostFacts)?.labels,
+        ...previous.labels,
+    });
+    await applyMetadata(operation, node, "annotations", previous.annotations);
     await applyTaints(operation, { previous: [], shouldSetAll: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
         [OWNER_ANNOTATION]: operation.inputs.owner,
@@ -83,7 +95,20 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
     });
 }
 
-export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });
+export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS, reconcilerOf("labels"), {
+    retriesApi: true,
+});
+export const reconcileAnnotations = loggedStage(
+    "reconciling annotations",
+    COMMAND_SECONDS,
+    reconcilerOf("annotations"),
+    { retriesApi: true },
+);
+
+function reconcilerOf(input: MetadataInput) {
+    return async (operation: Operation, previous: MetadataValues | undefined): Promise<Outcome> =>
+        applyMetadata(operation, await operation.cluster.kube.node(operation.nodeName), input, previous);
+}
 
 /** `previous`: the taints of the previous inputs. */
 export const reconcileTaints = loggedStage(
@@ -112,26 +137,21 @@ export async function replaceJoinMetadata(operation: HostOperation): Promise<voi
 }
 
 /**
- * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label
- * reconciliation"). Removes the labels that the program has dropped, and keeps those of other clients.
- *
- * `LABELS_ANNOTATION` lists the labels that pulumi-mke has set. `previous` holds the labels of the previous inputs, in
- * case the Node lacks that annotation.
+ * Applies the program's labels or annotations. Install flags affect only a new Node (MKE 4 "Add nodes", "Node label
+ * reconciliation"). Undoes the keys that the program has dropped, and keeps those of other clients. `previous` holds
+ * the input's previous value.
  */
-async function applyLabels(
-    { cluster, nodeName, inputs }: Operation,
-    previous: Readonly<Record<string, string>>,
+async function applyMetadata(
+    { cluster: { kube }, nodeName, inputs }: Operation,
+    node: NodeObject | undefined,
+    input: MetadataInput,
+    previous: MetadataValues | undefined,
 ): Promise<Outcome> {
-    const node = await cluster.kube.node(nodeName);
-    const managedKeys = node?.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
-    const keysToRemove = [...managedKeys, ...Object.keys(previous)].filter(
-        (key) => key !== "" && !(key in inputs.labels),
-    );
-    const desiredKeys = Object.keys(inputs.labels);
-    if (keysToRemove.length + desiredKeys.length === 0) return nothingToDo("no labels");
-    const labels = { ...Object.fromEntries(keysToRemove.map((key) => [key, null])), ...inputs.labels };
-    // One write, so that a killed run leaves no label that the annotation omits.
-    await cluster.kube.labelNode(nodeName, labels, { [LABELS_ANNOTATION]: desiredKeys.join(",") || null });
+    const change = planMetadataChange(node, input, { desired: inputs[input], previous });
+    if (change === undefined) return nothingToDo(`no ${input}`);
+    // One write, so that a killed run leaves no key that the records omit.
+    if (input === "labels") await kube.labelNode(nodeName, change.values, change.records);
+    else await kube.annotateNode(nodeName, { ...change.values, ...change.records });
 }
 
 /**

@@ -79,6 +79,18 @@ describeScenes("MKE's own records and services", __filename, [
         },
     },
     {
+        title: "a revert keeps a label in the entry that the service had before the program declared it",
+        start: { ...ONE, installedWith: { w1: ["--labels=disk=ssd"] } },
+        async play(scene) {
+            const mke = await installMke(scene, "c1");
+            mke.edit((spec) => (entryOf(scene, spec["hosts"], "w1").installFlags = ["--labels=disk=ssd"]));
+            await scene.wait(30);
+            await scene.up({ per: { w1: { labels: GPU.labels } } });
+            await scene.up();
+            assert.deepEqual(entryOf(scene, mke.hosts, "w1").installFlags, ["--labels=disk=ssd"]);
+        },
+    },
+    {
         title: "Ctrl-C ends a drained controller's wait for a defragmentation",
         start: THREE,
         async play(scene) {

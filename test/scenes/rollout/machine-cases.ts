@@ -54,11 +54,19 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             const triggers = [1];
             await fleet.up({ workers: ["w1"], pool: { machine: () => ({ triggers }) } });
-            const pool = { machine: (name: string) => ({ triggers, nodeName: name, labels: { zone: "a" } }) };
+            const pool = {
+                machine: (name: string) => ({
+                    triggers,
+                    nodeName: name,
+                    labels: { zone: "a" },
+                    annotations: { rack: "7" },
+                }),
+            };
             assert.deepEqual(await fleet.run({ workers: ["w1"], pool }), []);
             await fleet.converge({ workers: ["w1", "w2"], pool });
             assert.deepEqual(nodeNames(fleet.sim), ["c1", "pool-n2", "w1"]);
-            assert.equal(fleet.sim.cluster.store.get(RESOURCES.nodes, "pool-n2")?.metadata.labels?.["zone"], "a");
+            const { labels, annotations } = fleet.sim.cluster.store.get(RESOURCES.nodes, "pool-n2")?.metadata ?? {};
+            assert.deepEqual([labels?.["zone"], annotations?.["rack"]], ["a", "7"]);
             await fleet.converge({ workers: ["w3", "w2"], pool });
             assert.deepEqual(nodeNames(fleet.sim), ["c1", "pool-n1", "pool-n2"]);
         },
