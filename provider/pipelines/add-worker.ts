@@ -1,4 +1,5 @@
 import { uncordonNode } from "../effects/cordon";
+import { requirePodTraffic } from "../stages/health/cut-off-worker";
 import { runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
@@ -10,7 +11,7 @@ import { warnOfMissingFlagFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
-import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
+import { waitForJoiningNode, waitForResumedNode } from "../stages/node/wait-for-node";
 import { prepareJoiningHost, runJoinChecks } from "./join-checks";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
@@ -36,7 +37,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     installJoinBinary,
     labelSelinux,
     writeInitialEnvironment,
-    around(withJoinToken, [installService, startService, waitForJoiningNode, requireLockHeld, uncordonNode]),
+    around(withJoinToken, [installService, startService, waitForJoiningNode]),
     finishJoin,
 ]);
 
@@ -44,13 +45,14 @@ export const addWorker = pipeline<HostOperation>(() => [
 export const resumeWorkerJoin = pipeline<HostOperation>(() => [
     startService,
     registerLostNode,
-    waitForNode,
-    requireLockHeld,
-    uncordonNode,
+    waitForResumedNode,
     finishJoin,
 ]);
 
 const finishJoin = pipeline<HostOperation>(() => [
+    requirePodTraffic,
+    requireLockHeld,
+    uncordonNode,
     finishHostSetup(step(registerWithMke, { membershipChanged: false }), runAfterStart),
     awaitWorkloadsAfterJoin,
     requireLockHeld,

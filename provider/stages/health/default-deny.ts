@@ -8,6 +8,7 @@
  */
 import { bestEffort } from "../../basics/best-effort";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
+import type { NodeObject } from "../../model/cluster";
 import { HEALTH_CHECK } from "../../model/checks/health";
 import type { NodeHealthContext, PodWaitOptions } from "../node/node-host";
 import { measureNetwork } from "./measure";
@@ -18,16 +19,8 @@ import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
  * check and none passes.
  */
 export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWaitOptions): Promise<boolean> {
-    const { cluster, clusterFacts, nodeName } = host;
-    // Skip nodes with an unfinished join, because they may have the same fault as the new node. A Node gets the owner
-    // annotation once it has joined. The helper controller needs no annotation: it is the existing controller through
-    // which this operation accesses the cluster.
-    const joinedNodes = clusterFacts.nodes.filter(
-        (node) => node.name === cluster.helperControllerFacts.nodeName || OWNER_ANNOTATION in node.annotations,
-    );
     const statuses: (string | undefined)[] = [];
-    for (const node of joinedNodes) {
-        if (node.name === nodeName || !isInService(node)) continue;
+    for (const node of listEstablishedNodes(host)) {
         // The check runs on the node's host, so it requires SSH access to that host.
         const target = findSourceHost(host, node);
         if (target === undefined) continue;
@@ -40,4 +33,15 @@ export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWai
         if (statuses.length === MAX_SOURCE_HOSTS) break;
     }
     return statuses.includes("failing");
+}
+
+/**
+ * The Nodes to compare a new node with. Skips those with an unfinished join, because they may have the same fault. A Node
+ * gets the owner annotation once it has joined. The helper controller needs no annotation: it is the existing controller
+ * through which this operation accesses the cluster.
+ */
+export function listEstablishedNodes({ cluster, clusterFacts, nodeName }: NodeHealthContext): NodeObject[] {
+    return clusterFacts.nodes
+        .filter((node) => node.name === cluster.helperControllerFacts.nodeName || OWNER_ANNOTATION in node.annotations)
+        .filter((node) => node.name !== nodeName && isInService(node));
 }

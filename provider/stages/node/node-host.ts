@@ -39,6 +39,8 @@ export interface PodWaitOptions {
      * the Node.
      */
     readonly mayLoseDaemonSetPods?: boolean;
+    /** `requirePodTraffic` follows, so the wait does not warn of pods that are cut off. */
+    readonly isTrafficCheckedLater?: boolean;
 }
 
 /**

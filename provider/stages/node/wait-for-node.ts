@@ -26,7 +26,8 @@ const POD_CIDR_STAGE = "checking the pod CIDR";
  */
 const MAX_RESTARTS = 3;
 
-type NodeWait = Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible">;
+type NodeWait = Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible"> &
+    Pick<PodWaitOptions, "isTrafficCheckedLater">;
 
 /**
  * Waits until this machine has registered the Node and, unless the `waitFor` input is "registered", until the Node is
@@ -38,7 +39,10 @@ export const waitForNode = defineNodeWait({});
  * Like `waitForNode`, but keeps waiting even if Pulumi exits. The join token is revoked when this wait ends, so ending
  * it early would leave the kubelet unable to register.
  */
-export const waitForJoiningNode = defineNodeWait({ isUninterruptible: true });
+export const waitForJoiningNode = defineNodeWait({ isUninterruptible: true, isTrafficCheckedLater: true });
+
+/** For a worker whose join an earlier run began. */
+export const waitForResumedNode = defineNodeWait({ isTrafficCheckedLater: true });
 
 interface RecheckOptions extends Pick<PodWaitOptions, "mayLoseDaemonSetPods"> {
     /** A user's hook has run since the last health check, and may have broken the node. */
@@ -71,7 +75,7 @@ export const waitForPendingChecks = onlyIf(
 );
 
 /** Runs `checkPodNetwork` before the wait. The second callback lists the titles of both without running them. */
-function defineNodeWait(options: Pick<NodeWait, "isUninterruptible">): Action<HostOperation> {
+function defineNodeWait(options: Omit<NodeWait, "stage" | "deadline">): Action<HostOperation> {
     const wait = loggedStage(
         STAGE,
         ({ timeouts }) => timeouts.ready,
@@ -109,7 +113,7 @@ const checkPodNetwork = onlyIf(
 
 async function waitForNodeAndPods(operation: HostOperation, firstWait: NodeWait): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
-    const wait = { stage: STAGE, deadline: firstWait.deadline };
+    const { isUninterruptible: _, ...wait } = firstWait;
     let node = await waitForNodeReady(operation, firstWait);
     // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
     // it would wait for pod CIDRs that the new cluster may never assign.

@@ -54,7 +54,7 @@ const DENY_CHECK_INTERVALS = { interval: 5000, maxInterval: 120_000 };
 /** Milliseconds for a new node's routes to appear. kube-router can take 30 s to reach the API. */
 const ROUTES_TIMEOUT = 45_000;
 
-const NETWORK_ADVICE =
+export const NETWORK_ADVICE =
     "the CNI's pods and routes, and that the network passes pod traffic: on EC2, disable the source/destination check, and allow " +
     "BGP (TCP 179) and IP-in-IP or VXLAN between the nodes";
 
@@ -79,7 +79,11 @@ export async function waitForPods(
     host.progress.health = { ...finalPods.health, ...networkHealth };
     for (const warning of new Set(collectHealthWarnings(host, finalPods, networkHealth)))
         host.log.warn(redactToSingleLine(warning, host.inputs));
-    const isolation = describeIsolation(networkHealth);
+    if (wait.isTrafficCheckedLater !== true) warnIfCutOff(host);
+}
+
+export function warnIfCutOff(host: NodeHealthContext): void {
+    const isolation = describeIsolation(host.progress.health ?? {});
     if (isolation !== undefined)
         host.log.warn(
             formatMessage({

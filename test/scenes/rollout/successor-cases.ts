@@ -30,13 +30,13 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
                         ({ detail: event }) => event === "w2 Ready",
                         () => damage.set(sim.getHost("w2"), true, sim),
                     );
+                    const errors = await fleet.tryUp(program);
+                    assert.match(errors, damage.error);
+                    const isCutOff = what === "no traffic reaches";
+                    assert.equal(/cut off.*\n.*\n.*source\/destination check/.test(errors), isCutOff);
                     assert.match(await fleet.tryUp(program), damage.error);
-                    assert.equal(
-                        /warning: .*cut off.*\n.*\n.*source\/destination check/.test(fleet.log),
-                        what === "no traffic reaches",
-                    );
-                    assert.match(await fleet.tryUp(program), damage.error);
-                    assert.deepEqual(differences(sim, ["c1", "w1", "w2"]), []);
+                    const cordoned = isCutOff ? ["Node w2 is NotReady or cordoned"] : [];
+                    assert.deepEqual(differences(sim, ["c1", "w1", "w2"]), cordoned);
                     damage.set(sim.getHost("w2"), false, sim);
                     await fleet.converge(program);
                     assert.deepEqual(differences(sim, ["c1", "w2"]), []);

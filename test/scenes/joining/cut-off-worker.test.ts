@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import type { Scene, SceneStart } from "../../world/engine/scene";
+
+const START: SceneStart = {
+    plain: true,
+    cp: "c1",
+    role: "controller",
+    pools: { pool: "w1 w2" },
+    all: { timeouts: { ready: 120 } },
+};
+const ADD_W3 = { pools: { pool: "w1 w2 w3" } };
+const CUT_OFF = /its pods are cut off, although those of the existing nodes are not/;
+const WARNING = /its pods appear to be cut off/;
+
+function cutOff({ sim }: Scene, names: string): void {
+    for (const name of names.split(" ")) sim.getHost(name).dropsPodTraffic = "inbound";
+}
+
+function reconnect({ sim }: Scene, name: string): void {
+    sim.getHost(name).dropsPodTraffic = undefined;
+}
+
+describeScenes("a new worker whose pods no other node reaches", __filename, [
+    {
+        title: "is cordoned and fails every run, until its network is fixed",
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w3");
+            for (const run of ["first", "second"]) {
+                assert.match(await scene.tryUp(ADD_W3), CUT_OFF, run);
+                assert.deepEqual(scene.usable, ["w1", "w2"], run);
+            }
+            reconnect(scene, "w3");
+            await scene.up(ADD_W3);
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+    {
+        title: "stays cordoned in a targeted run that cannot test it, and joins with the advised command @long",
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w3");
+            const errors = await scene.tryUp(ADD_W3);
+            assert.match(await scene.tryUp(ADD_W3, { targets: ["w3"] }), CUT_OFF);
+            await scene.up(ADD_W3, advisedOverride(errors));
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+    {
+        title: "fails beside a single worker and others with its fault, and is removed by a revert @long",
+        start: { ...START, pools: { pool: "w1" } },
+        async play(scene) {
+            cutOff(scene, "w3 w4 w5");
+            await scene.tryUp({ pools: { pool: "w1 w3 w4 w5" } });
+            assert.deepEqual(scene.usable, ["w1"]);
+            await scene.up({ pools: { pool: "w1" } });
+            assert.deepEqual([...scene.erased].sort(), ["w3", "w4", "w5"]);
+        },
+    },
+    {
+        title: "joins without a warning if its routes appear within timeouts.ready @long",
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w3");
+            scene.sim.world.clock.after(130, () => reconnect(scene, "w3"));
+            await scene.up(ADD_W3);
+            assert.doesNotMatch(scene.warnings, WARNING);
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+    {
+        title: "joins with a warning if the existing nodes fail the same test @long",
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w1 w2 w3");
+            await scene.up(ADD_W3);
+            assert.match(scene.warnings, WARNING);
+        },
+    },
+    {
+        title: 'joins if it has waitFor: "registered" @long',
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w3");
+            await scene.up({ ...ADD_W3, per: { w3: { waitFor: "registered" } } });
+            await scene.wait(30);
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+]);
