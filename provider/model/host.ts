@@ -41,6 +41,8 @@ export interface HostFacts {
     /** cloud-init has not finished, so the host name and the mounts may still change. */
     readonly runsCloudInit?: true;
     readonly hasCloudInitFailed?: true;
+    /** cloud-init has finished, and has logged only errors that it calls recoverable. */
+    readonly isCloudInitDegraded?: true;
     /** Fingerprint of the SSH host key, `SHA256:…`. */
     readonly hostKey?: string;
     /** The kernel's host name, as it is (case kept). k0s lower-cases it for Node and EtcdMember names. */

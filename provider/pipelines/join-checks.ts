@@ -10,6 +10,7 @@ import { requireStableCluster } from "../stages/checks/check-cluster";
 import { findJoinBinary, checkFlags } from "../stages/checks/check-flags";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
+import { checkCloudInitOfJoiner } from "../stages/checks/failed-cloud-init";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { type PreflightTarget, preflight, joinVersionOf } from "../stages/checks/preflight";
@@ -70,6 +71,7 @@ export const checkJoinerKeys = step(checkEncryptionKeys, { isJoin: true, writesF
 const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "preflight", requiredAccess: "host", steps: () => preflight },
     { name: "SELinux's policy", requiredAccess: "host", steps: () => checkContainerPolicy },
+    { name: "cloud-init", requiredAccess: "cluster", steps: () => checkCloudInitOfJoiner },
     { name: "images", requiredAccess: "cluster", requiredInputs: ["files"], steps: () => logMissingImageBundle },
     { name: "versions", requiredAccess: "cluster", steps: () => checkVersionsToInstall },
     { name: "etcd's upgrade", requiredAccess: "cluster", steps: etcdUpgradeChecks },

@@ -238,6 +238,8 @@ export interface Progress {
     leavingNetwork?: NodeHealth;
     /** The result of the check before a removal's drain. */
     volumePlan?: VolumePlan;
+    /** A dry run has found a label that stops the removal, unless the run gives it to another Node. */
+    hasUndecidedLabel?: boolean;
     /** Reported once their pods have recovered, because only then is the downtime known. */
     unreportedMoves?: FinishedMove[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */

@@ -63,6 +63,26 @@ export function withNeeds(
     });
 }
 
+/**
+ * The labels among `settings` without which one of the `working` DaemonSets fits no Node that stays. A DaemonSet that
+ * would not fit one with these labels either, as when its whole pool is dropped, is not lost for want of them.
+ */
+export function findLabelsOfHomeless(
+    settings: readonly LocalSetting[],
+    usage: NodeUsage,
+    working: readonly string[],
+): LocalSetting[] {
+    const labels = settings.filter(({ kind }) => kind === "label");
+    const added = Object.fromEntries(labels.map(({ name, value }) => [name, value]));
+    const labelled = (usage.remaining ?? []).map((node) => ({ ...node, labels: { ...node.labels, ...added } }));
+    const daemonSets = usage.daemonSets.filter(
+        ({ name, nodeSelectorTerms: terms, tolerations }) =>
+            working.includes(name) && labelled.some((node) => fits({ terms, tolerations }, node)),
+    );
+    const bare = labels.map(({ kind, name, value }) => ({ kind, name, value }));
+    return withNeeds(bare, { ...usage, daemonSets, pods: [], volumes: [] }).filter(({ neededBy }) => neededBy);
+}
+
 function listTenants({ node, others, pods, daemonSets, volumes }: NodeUsage): Tenant[] {
     const agents = daemonSets.map(({ name, nodeSelectorTerms: terms, tolerations, hostPaths }) => ({
         title: `DaemonSet ${name}`,
@@ -89,7 +109,7 @@ function outlivesNode(pod: WorkloadPod): boolean {
     return pod.ownerKind !== "DaemonSet" && !hasFinished(pod);
 }
 
-function fits({ terms, tolerations }: Tenant, node: NodeObject): boolean {
+function fits({ terms, tolerations }: Pick<Tenant, "terms" | "tolerations">, node: NodeObject): boolean {
     const lasting = { ...node, taints: lastingTaints(node) };
     return matchesTerms(node, terms) && areTaintsTolerated(lasting, tolerations && { tolerations });
 }

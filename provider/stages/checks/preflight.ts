@@ -34,7 +34,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
     const { inputs, hostFacts, cluster } = operation;
     const { host, clockReading = operation.clockReading } =
         cluster.kube === undefined ? { host: hostFacts } : await measureHostClock(operation, cluster.kube, deadline);
-    if (host.hasCloudInitFailed === true)
+    if (host.hasCloudInitFailed === true || host.isCloudInitDegraded === true)
         operation.log.warn(
             formatMessage({
                 what: "cloud-init has reported errors, so the host may be only partly configured",

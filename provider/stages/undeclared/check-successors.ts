@@ -1,22 +1,25 @@
 /** Before a node is replaced, names the settings that its successor lacks, and refuses if one is needed (safety.md 43). */
 import { bestEffort, checkOrWarn } from "../../basics/best-effort";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isAwaitingCloudProvider, isStillStarting } from "../../decide/join/new-node";
 import { describeSettings, giveUpAdvice, keepAdvice, lackingSettingsWarning } from "../../decide/undeclared/describe";
 import { enablesCloudProvider } from "../../decide/undeclared/flags";
-import { withNeeds } from "../../decide/undeclared/needs";
+import { findLabelsOfHomeless, withNeeds } from "../../decide/undeclared/needs";
 import { declaredBy, findLacking, listSettings, type Supply } from "../../decide/undeclared/undeclared";
+import { workingDaemonSets } from "../../decide/workloads/losses";
 import { findNewestController, selectNewSuccessors } from "../../decide/workloads/successors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
 import type { Handover } from "../../model/drains/handover";
 import type { LackingSetting, LocalSetting } from "../../model/machine/local-settings";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { readSteadySystemFacts } from "../health/measure";
 import type { HostOperation, Operation, PeerNode } from "../operation";
 import { stage } from "../stage";
 import { commandDeadline } from "../timing";
+import { mayNodesChange } from "../workloads/daemon-sets";
 import { remainingOf } from "../workloads/leaving-nodes";
 import { erasurePolicyOf } from "../workloads/overrides";
 import { type ReadableHost, readFileSettings } from "./file-settings";
@@ -31,7 +34,7 @@ const STORE_FIRST_ADVICE =
     "Pulumi deletes this node before it shows the new inputs, so store either choice with an `up` that replaces no machine.";
 
 /** A node that has joined to take over. `peer` is undefined if Pulumi has not shown its state, as under `--target`. */
-interface JoinedSuccessor {
+export interface JoinedSuccessor {
     readonly name: string;
     readonly node: NodeObject | undefined;
     readonly peer: PeerNode | undefined;
@@ -44,6 +47,8 @@ interface Verdict {
     readonly present: readonly LocalSetting[];
     readonly mayStop: (setting: LocalSetting) => boolean;
     readonly advice?: string | false;
+    /** The resources that need the inputs, unless those are the successors. */
+    readonly where?: string;
 }
 
 type Subject = Operation & Pick<HostOperation, "isDryRun">;
@@ -57,6 +62,9 @@ export const checkSuccessorSettings = stage(
     ({ timeouts }) => timeouts.ready,
     (operation: Subject, handover: Handover, host: ReadableHost | undefined, deadline: Deadline) => {
         const scope = { host, includes: (setting: LocalSetting) => !isDropIn(setting) };
+        const hasNode = findNodeByName(operation.clusterFacts.nodes, operation.nodeName) !== undefined;
+        if (handover.kind === "shrink" && (hasNode || operation.isDryRun === true))
+            return refuseOrWarn(operation, STAGE, compareWithRemaining(operation));
         const comparison = handover.pendingSuccessor
             ? compareWithFutureJoin(operation, handover.pendingSuccessor, host)
             : compareWithJoined(operation, listJoinedSuccessors(operation, handover), scope, deadline);
@@ -95,8 +103,8 @@ async function refuseOrWarn(
     const verdict = await (isStrict ? comparison : checkOrWarn(operation.log, "what its successor lacks", comparison));
     if (verdict === undefined || verdict.lacking.length === 0) return;
     if (isStrict && listNeeded(verdict).length > 0) throw lackingSettingsError(operation, stageName, verdict);
-    const { subject, lacking } = verdict;
-    operation.log.warn(lackingSettingsWarning(subject, lacking, "the new node"));
+    const { subject, lacking, where = "the new node" } = verdict;
+    operation.log.warn(lackingSettingsWarning(subject, lacking, where));
 }
 
 function listNeeded({ lacking, mayStop }: Verdict): LackingSetting[] {
@@ -107,15 +115,35 @@ function isDropIn({ kind }: LocalSetting): boolean {
     return kind === "containerd drop-in";
 }
 
-/** A shrink is never stopped. It may still be the second half of a replacement whose new nodes an earlier run has added. */
-export async function warnOfLostLabels(operation: Operation): Promise<void> {
-    const readNeeded = async (): Promise<LackingSetting[]> => {
-        const onNode = await readUndeclared(operation, undefined, commandDeadline());
-        const lacking = await findLackingWithNeeds(operation, onNode, { declared: [], present: [] });
-        return lacking.filter(({ neededBy }) => neededBy !== undefined);
+/**
+ * A shrink may be the second half of a replacement whose new nodes an earlier run has added. Only the label of a working
+ * DaemonSet stops it, because the drain notices the pods and volumes that fit no other Node.
+ */
+async function compareWithRemaining(operation: Subject): Promise<Verdict | undefined> {
+    const { cluster, clusterFacts, handover, isDryRun, progress } = operation;
+    const onNode = await readUndeclared(operation, undefined, commandDeadline());
+    const current = onNode.length === 0 ? undefined : await readUsage(operation);
+    if (current === undefined) return undefined;
+    // The facts of a dry run lack the Nodes that earlier steps remove.
+    const usage = isDryRun ? { ...current, remaining: remainingOf(operation, clusterFacts.nodes) } : current;
+    const lacking = withNeeds(onNode, usage).filter(({ neededBy }) => neededBy !== undefined);
+    // The inputs of an abandoned join are unknown, and may have declared the label.
+    const isExempt = handover?.isAbandoned === true || handover?.partialDestroy?.isTeardown === true;
+    const mayStop = lacking.length > 0 && !isExempt;
+    const wait = { stage: STAGE, isReversible: true, ...(isDryRun && { deadline: Deadline.after(0) }) };
+    const working = mayStop ? workingDaemonSets(await readSteadySystemFacts(cluster, usage.node, wait)) : [];
+    const decisive = findLabelsOfHomeless(lacking, usage, working).map(({ name }) => name);
+    if (mayNodesChange(operation)) {
+        progress.hasUndecidedLabel = decisive.length > 0;
+        return undefined;
+    }
+    return {
+        subject: "the removal loses",
+        lacking,
+        present: [],
+        mayStop: ({ name }) => decisive.includes(name),
+        where: "a node that stays",
     };
-    const needed = (await checkOrWarn(operation.log, "what needs its labels", readNeeded())) ?? [];
-    if (needed.length > 0) operation.log.warn(lackingSettingsWarning("the removal loses", needed, "a node that stays"));
 }
 
 /** A delete-first replacement has no successor yet, and only a flag is certain not to come from an image or a hook. */
@@ -184,7 +212,7 @@ async function findLackingWithNeeds(
  * A controller without a kubelet has no Node on which a successor could leave its mark. So unless its own resource has
  * replaced it, the controller that joined last counts as its successor.
  */
-function listJoinedSuccessors(operation: Operation, handover: Handover): JoinedSuccessor[] {
+export function listJoinedSuccessors(operation: Operation, handover: Handover): JoinedSuccessor[] {
     const { clusterFacts, inputs, kind, nodeName, peers } = operation;
     const oldNode = findNodeByName(clusterFacts.nodes, nodeName);
     if (oldNode !== undefined && handover.successors.length > 0) {
@@ -270,7 +298,7 @@ function awaitDaemonSets(
 }
 
 function lackingSettingsError(operation: Operation, stageName: string, verdict: Verdict): RefusedError {
-    const { subject, lacking, present, advice } = verdict;
+    const { subject, lacking, present, advice, where = "each new node that takes such a node's place" } = verdict;
     const { clusterFacts, inputs, progress, wasAlreadyChanged } = operation;
     const remaining = remainingOf(operation, clusterFacts.nodes);
     const old = { nodes: clusterFacts.nodes.filter((node) => !remaining.includes(node)), host: inputs.host };
@@ -283,7 +311,7 @@ function lackingSettingsError(operation: Operation, stageName: string, verdict: 
         output: describeSettings(lacking),
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
-            keepAdvice(lacking, "each new node that takes such a node's place"),
+            keepAdvice(lacking, where),
             advice || undefined,
             `To give up what is needed instead, ${waysOut.join(", and ")}.`,
         ],

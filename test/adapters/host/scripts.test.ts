@@ -158,6 +158,25 @@ describeWithBothToolsets("the cleanup and probe scripts", () => {
         assert.deepEqual(publicAddresses, ["203.0.113.1", "a.example.com"]);
     });
 
+    it("tell cloud-init's failures from its recoverable errors and its deprecation notices", () => {
+        const probe = (errors: readonly string[], level: string): unknown[] => {
+            const status = { v1: { init: { errors, recoverable_errors: { [level]: ["a message"] } } } };
+            const { stdout: said } = runInNamespace(
+                "probe",
+                { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
+                `mkdir -p /run/cloud-init
+                echo '${JSON.stringify(status, undefined, 1)}' >/run/cloud-init/status.json
+                echo '${JSON.stringify({ v1: { errors } }, undefined, 1)}' >/run/cloud-init/result.json`,
+                ":",
+            );
+            const { hasCloudInitFailed, isCloudInitDegraded } = parseHostProbe(said, "10.0.0.1", "/var/lib/k0s");
+            return [hasCloudInitFailed, isCloudInitDegraded];
+        };
+        assert.deepEqual(probe(["scripts_user failed"], "WARNING"), [true, undefined]);
+        assert.deepEqual(probe([], "WARNING"), [undefined, true]);
+        assert.deepEqual(probe([], "DEPRECATED"), [undefined, undefined]);
+    });
+
     it("list the manifests that k0s applies", () => {
         const { stdout: said } = runInNamespace(
             "probe",

@@ -362,17 +362,53 @@ describeScenes("a node's undeclared settings", __filename, [
         },
     },
     {
-        title: "warn of a needed label if one run adds the new workers and the next drops the old ones",
+        title: "keep the old workers for a DaemonSet's label if an earlier run added the new ones, until it is pasted",
         start: labelled,
         async play(scene) {
-            await addIngress(scene);
+            const ingress = await addIngress(scene);
             await scene.up(workers("w1 w2 w3 w4"));
-            await scene.up(workers("w3 w4"));
-            assert.match(scene.warnings, /the removal loses .*\n.* \(DaemonSet default\/ingress selects it/);
+            const refusal = /because the removal loses .*\n.* \(DaemonSet default\/ingress selects it/;
+            assert.match(await scene.preview(workers("w3 w4")), refusal);
+            const errors = await scene.tryUp(workers("w3 w4"));
+            assert.match(errors, refusal);
+            assert.deepEqual([scene.erased, ingress.serving], [[], 2]);
+            assert.equal(await scene.preview(workers("w3 w4", pasted(errors))), "");
+            await scene.up(workers("w3 w4", pasted(errors)));
+            assert.deepEqual([[...scene.erased].sort(), ingress.serving], [["w1", "w2"], 2]);
         },
     },
     {
-        title: "stop neither a shrink nor the replacement of a dead worker",
+        title: "let a shrink continue once its label is given up as advised @long",
+        start: { ...labelled, plain: false },
+        async play(scene) {
+            await addIngress(scene);
+            await scene.up(workers("w1 w2 w3"));
+            assert.match(await scene.preview(workers("- - w3")), /run `kubectl label node w1 w2 example.com\/edge-`/);
+            for (const name of ["w1", "w2"])
+                editNode(scene, name, ({ metadata }) => delete metadata.labels?.["example.com/edge"]);
+            await scene.up(workers("- - w3"));
+            assert.deepEqual(scene.usable, ["w3"]);
+        },
+    },
+    {
+        title: "do not stop a shrink for a DaemonSet that is broken, or that also selects a declared label @long",
+        start: {
+            ...start,
+            per: { w1: { labels: { gpu: "true" } } },
+            beforeAdoption: (scene) => label(scene, "w1", EDGE),
+        },
+        async play(scene) {
+            scene.apps.add({ name: "driver", kind: "DaemonSet", nodeSelector: { ...EDGE, gpu: "true" } });
+            scene.sim.getHost("w1").missingImages.add("broken");
+            scene.apps.add({ name: "broken", kind: "DaemonSet", nodeSelector: EDGE });
+            await scene.wait(60);
+            await scene.up(workers("w2"));
+            assert.match(scene.warnings, /the removal loses/);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
+        title: "stop neither a shrink that leaves a labelled Node, nor the replacement of a dead worker",
         start: { ...start, pools: { pool: "w1 w2 w5" }, beforeAdoption: (scene) => label(scene, "w1 w2", EDGE) },
         async play(scene) {
             await addIngress(scene);

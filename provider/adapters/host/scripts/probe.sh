@@ -116,6 +116,9 @@ machine() {
         emit cloud-init running
     elif [ -r /run/cloud-init/result.json ] && tr -d ' \n' </run/cloud-init/result.json | grep -q '"errors":\["'; then
         emit cloud-init failed
+    # The recoverable errors are listed by log level. Deprecation notices are harmless.
+    elif grep -Eqs '"(WARNING|ERROR|CRITICAL)": *\[' /run/cloud-init/status.json; then
+        emit cloud-init degraded
     fi
     emit arch "$(uname -m)"
     emit cpus "$(cpus)"

@@ -49,7 +49,11 @@ export const probe: ScriptHandler = (host, args) => {
         "router-config-b64": fileBase64(host, KUBE_ROUTER_CNI_FILE),
         "router-gateway": host.bridgeAddresses,
         "router-route": host.routes,
-        "cloud-init": [host.runsCloudInit ? "running" : undefined, host.hasCloudInitFailed ? "failed" : undefined],
+        "cloud-init": [
+            host.runsCloudInit ? "running" : undefined,
+            host.hasCloudInitFailed ? "failed" : undefined,
+            files.text("/run/cloud-init/status.json")?.includes("WARNING") ? "degraded" : undefined,
+        ],
         "drop-in": pathsIn(files, "/etc/k0s/containerd.d").filter((path) => path.endsWith(".toml")),
         manifest: args.body.includes("emit manifest") ? listManifests(host, dataDir) : undefined,
         "public-address": [...cloudMetadata.matchAll(/"public-(?:ipv4|hostname)": "(.+)"/g)].map(([, name]) => name),

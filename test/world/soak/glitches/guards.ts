@@ -50,8 +50,16 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
     "successor-network": {
         start: TWO_WORKERS,
         prepare: ({ sim }) => void (sim.getHost("w3").dropsPodTraffic = "inbound"),
-        edit: REPLACE_W1,
+        // Otherwise the join would fail first.
+        edit: { ...REPLACE_W1, per: { w1: { waitFor: "registered" } } },
         refusal: /cannot reach a pod on Node w3/,
+    },
+    "successor-cloud-init": {
+        check: "its successors' cloud-init",
+        start: workers("w1"),
+        prepare: ({ sim }) => void (sim.getHost("w3").hasCloudInitFailed = true),
+        edit: { pools: { pool: "w3" } },
+        refusal: /cloud-init has failed/,
     },
     "successor-label": {
         check: "its successors' settings",
