@@ -42,6 +42,7 @@ import { requireLockHeld, shortenLockLease, extendLockLease } from "../stages/ho
 import { recordRemovedController } from "../stages/membership/record-removed";
 import { stopDepartedController } from "../stages/service/reset-host";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
+import { moveBackups } from "../stages/membership/move-backups";
 import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { Operation } from "../stages/operation";
@@ -183,6 +184,8 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
         runOn(host, [
             // A controller that was renamed just before it left has a second set of objects under its other name.
             member && [step(verifyMemberLeft, member.id), step(deleteRenamedObjects, member, etcdMember)],
+            // Before the reset, after which a retry would no longer own the host.
+            moveBackups,
             () => operation.heldLock.assertHeld(),
             removeEtcdMaintenance,
             step(removeK0sFromHost, steps, () => requireLockHeld(operation)),

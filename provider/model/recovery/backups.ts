@@ -1,14 +1,9 @@
-import type { Readable } from "node:stream";
-import type { Deadline } from "../../basics/deadline";
 import type { BackupInputs } from "../inputs";
 
 /** The backups of one cluster that the current Pulumi run has taken. */
 export interface RunBackups {
-    /**
-     * The first archive that this run stored on a controller. It is never pruned during the run, and each controller
-     * removal copies it to a remaining controller.
-     */
-    firstArchive?: HostedArchive | undefined;
+    /** The first archive that this run stored on a controller. It is never pruned during the run, wherever it moves. */
+    firstArchivePath?: string;
     /** The latest backup, if it was taken after an etcd membership change. The next change may reuse it. */
     reusableBackup?: ReusableBackup | undefined;
     /** Waits for the image imports that k0s works on during an upgrade's backup. They must pass before a restart. */
@@ -32,18 +27,7 @@ export interface StoredArchive extends StoredFile {
     /** The image bundles that are stored beside the archive instead of in it. */
     readonly bundles?: readonly StoredFile[];
     /** Absent if the archive is on the machine that runs Pulumi. */
-    readonly host?: ArchiveHost;
-}
-
-export interface HostedArchive extends StoredArchive {
-    readonly host: ArchiveHost;
-}
-
-/** The part of the host adapter that reads an archive back. */
-export interface ArchiveHost {
-    readonly address: string;
-    exists(path: string, deadline: Deadline): Promise<boolean>;
-    openFile(path: string, deadline: Deadline): Promise<{ readonly content: Readable }>;
+    readonly host?: { readonly address: string };
 }
 
 /** The circumstances in which a backup starts. */

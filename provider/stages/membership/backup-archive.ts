@@ -9,14 +9,14 @@ import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
 import { formatMiB } from "../../basics/text";
-import type { HostedArchive, StoredArchive } from "../../model/recovery/backups";
+import type { StoredArchive } from "../../model/recovery/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { listReferencedPaths } from "../files/referenced-files";
 
 const STAGE = "backing up";
 
-/** Where a controller stores backups. Neither `k0s reset` nor the cleanup after it removes this directory. */
+/** Where a controller stores backups. Neither `k0s reset` nor the cleanup after it removes it: see move-backups.ts. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
 /** How many archives are kept in `BACKUP_DIRECTORY`, besides the first of the current Pulumi run (safety.md 23). */
 const BACKUPS_KEPT = 5;
@@ -53,18 +53,17 @@ export async function backUpOnHelper(
     operation: Operation,
     trigger: BackupTrigger,
     deadline: Deadline,
-): Promise<HostedArchive> {
+): Promise<StoredArchive> {
     const { backups, cluster } = operation;
     const storage: ArchiveStorage = {
         keep: BACKUPS_KEPT,
-        protectedArchive: backups.firstArchive?.path,
+        protectedArchive: backups.firstArchivePath,
         // Compressing the bundles would delay the upgrade.
         bundles: trigger.change === "upgrade" ? "copy" : "include",
     };
     const { path, size, sha256, bundles } = await createArchive(operation, trigger, storage, deadline);
-    const archive = { path, size, sha256, bundles, host: cluster.helperController };
-    backups.firstArchive ??= archive;
-    return archive;
+    backups.firstArchivePath ??= path;
+    return { path, size, sha256, bundles, host: cluster.helperController };
 }
 
 /** Location and size, for the log. */

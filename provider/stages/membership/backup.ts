@@ -23,7 +23,6 @@ import {
     describeArchive,
     isMembershipChange,
 } from "./backup-archive";
-import { handOverFirstBackup } from "./backup-handover";
 import { retryingTransfer } from "../../basics/retry";
 
 const PRE_BACKUP_STAGE = "pre-operation backup";
@@ -95,10 +94,6 @@ function isBackupEnabled({ inputs }: Operation, _: Change): boolean {
 async function takeOrReuseBackup(operation: Operation, trigger: BackupTrigger, deadline: Deadline): Promise<string> {
     const reusedArchive = await findReusableBackup(operation, trigger, deadline);
     const archive = reusedArchive ?? (await takeNewBackup(operation, trigger, deadline));
-    const { host } = archive;
-    // This Pulumi run's first backup may be on the controller that is being removed, so copy that backup to the helper.
-    if (trigger.change === "remove" && host !== undefined)
-        await handOverFirstBackup(operation, { ...archive, host }, deadline);
     return `${reusedArchive === undefined ? "" : "reusing "}${describeArchive(archive)}`;
 }
 

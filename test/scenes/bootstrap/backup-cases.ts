@@ -16,7 +16,7 @@ async function takenBy({ sim }: BootstrapFixture, action: () => Promise<void>): 
 
 export const BACKUP_CASES: readonly BootstrapCase[] = [
     {
-        title: "takes one backup in a bootstrap, and leaves a replacement's first and last backups on a new controller",
+        title: "takes one backup in a bootstrap, and leaves a replacement's first and last backups on the new controllers",
         async play(site) {
             assert.deepEqual(await takenBy(site, () => site.up(THREE)), ["c1-after-add"]);
 
@@ -34,7 +34,7 @@ export const BACKUP_CASES: readonly BootstrapCase[] = [
             };
             const modes = SUCCESSORS.map(modesOn);
             assert.ok(
-                modes.some((both) => both.every((mode) => mode === 0o600)),
+                [0, 1].every((index) => modes.some((both) => both[index] === 0o600)),
                 JSON.stringify(modes),
             );
         },

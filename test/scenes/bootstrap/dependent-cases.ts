@@ -35,7 +35,7 @@ async function around(
 ) {
     const since = sim.events.length;
     await action();
-    // Removals also upload the run's first backup.
+    // Removals also move backups.
     const events = sim.events.slice(since).filter(({ values }) => values?.["FILE"]?.endsWith(".tar.gz") !== true);
     const at = events.findIndex(milestone);
     assert.notEqual(at, -1);

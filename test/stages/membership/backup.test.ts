@@ -46,7 +46,6 @@ class Run {
                         bundles: [],
                     };
                 },
-                exists: async () => true,
                 sha256: async () => SHA256,
                 openFile: async () => ({ size: CONTENT.length, content: Readable.from([CONTENT]) }),
                 ...helper,
@@ -142,18 +141,11 @@ describe("the backup after a membership change", () => {
 describe("the first backup of a run", () => {
     const FIRST = "/backups/c3-before-add";
 
-    it("is spared from pruning, and copied for root alone to the helper of a removal", async () => {
+    it("is spared from pruning", async () => {
         const run = new Run();
         await backUpBefore(run.operation(), "add");
-        const copies: unknown[] = [];
-        const putFile: Host["putFile"] = async (file, content, expected) => {
-            copies.push([file, Buffer.concat(await content.toArray()), expected.sha256]);
-            return "";
-        };
-        const removal = run.operation({ helper: { sha256: async () => undefined, putFile } });
-        await backUpBefore(removal, "remove");
-        await backUpAfter(removal, "remove");
-        assert.deepEqual(copies, [[{ path: FIRST, mode: 0o600, user: "0", group: "0", isNew: true }, CONTENT, SHA256]]);
+        await backUpBefore(run.operation(), "remove");
+        await backUpAfter(run.operation(), "remove");
         assert.deepEqual(run.spared, [undefined, FIRST, FIRST]);
     });
 
@@ -163,32 +155,5 @@ describe("the first backup of a run", () => {
         const archive = { ...stored("/backups/first"), missingFiles: [], bundles: [stored("/backups/bundles/1.tar")] };
         await backUpBefore(run.operation({ helper: { backUp: async () => archive } }), "upgrade");
         assert.match(run.lines.join("\n"), /backups\/first .*copy \/backups\/bundles with it/);
-    });
-
-    it("takes its image bundles along, and is kept even if one of them does not fit", async () => {
-        const run = new Run();
-        const stored = (path: string) => ({ path, size: CONTENT.length, sha256: SHA256 });
-        const archive = {
-            ...stored("/backups/first"),
-            missingFiles: [],
-            bundles: ["/bundles/large", "/bundles/small"].map(stored),
-        };
-        await backUpBefore(run.operation({ helper: { backUp: async () => archive } }), "upgrade");
-        const copies: string[] = [];
-        const putFile: Host["putFile"] = async ({ path }) =>
-            path === "/bundles/large" ? Promise.reject(new Error("no space left")) : String(copies.push(path));
-        await backUpBefore(run.operation({ helper: { sha256: async () => undefined, putFile } }), "remove");
-        assert.deepEqual(copies, ["/backups/first", "/bundles/small"]);
-        assert.equal(run.backups.firstArchive?.path, "/backups/first");
-        assert.match(run.lines.join("\n"), /^warning: .*\/bundles\/large was not copied\n +no space left$/m);
-    });
-
-    it("does not block a removal if its controller is unreachable; the removal's backup takes its place", async () => {
-        const run = new Run();
-        const exists = (): Promise<boolean> => Promise.reject(new Error("no route to host"));
-        await backUpBefore(run.operation({ helper: { exists } }), "add");
-        await backUpBefore(run.operation({ helper: { sha256: async () => undefined } }), "remove");
-        assert.match(run.lines.join("\n"), /^warning: the run's first backup, .*c3-before-add.*\n +no route to host$/m);
-        assert.equal(run.backups.firstArchive?.path, "/backups/c3-before-remove");
     });
 });

@@ -63,9 +63,10 @@ function checkForeignHost(event: SimEvent, checker: Checker): void {
     checker.require(isHelping || isAdopting, `${detail} ran on ${host}, which is a foreign machine`);
 }
 
-/** A removal copies the run's first backup to its helper controller, and deletes the temporary file on failure. */
+/** A removal moves its host's backups to another controller, and deletes the temporary file on failure. */
 function isBackupCopy({ detail, values }: SimEvent): boolean {
     const path = values?.["FILE"] ?? values?.["FILES"] ?? detail;
+    if (detail === "make-directories") return values?.["DIRECTORIES"]?.includes(BACKUP_DIRECTORY) === true;
     return /^(upload-|take |remove-files)/.test(detail) && path.includes(`${BACKUP_DIRECTORY}/`);
 }
 

@@ -1,4 +1,6 @@
 /** The invariants that protect what the provider does not own: manual changes, other MkeConfig hosts and backups. */
+import { posix } from "node:path";
+import { BACKUP_DIRECTORY } from "../../../../provider/stages/membership/backup-archive";
 import { RESOURCES, type SimHost } from "../../sim";
 import { MKE_CONFIGS } from "../../sim/mke";
 import type { Checker, Invariant } from "../checker";
@@ -46,11 +48,14 @@ export function manualChangesStay(checker: Checker): Invariant {
 export function backupsStay(checker: Checker): Invariant {
     /** `seen` holds every archive that the directory has ever had. */
     const disks = new Map<Disk, { readonly host: SimHost; readonly directory: string; readonly seen: Set<string> }>();
+    const moved = new Set<string>();
     const check = (): void => {
         for (const [disk, { host, directory, seen }] of disks) {
             if (host.files !== disk) continue;
             const archives = disk.list(directory).filter((name) => name.endsWith(".tar.gz"));
             for (const name of archives) seen.add(name);
+            // A removal has moved these, and the other controller prunes them as its own.
+            for (const name of moved) if (!archives.includes(name)) seen.delete(name);
             const expected = Math.min(seen.size, RETAINED_BACKUPS);
             if (archives.length < expected)
                 checker.report(`only ${archives.length} of the last ${expected} backups remain on ${host.name}`);
@@ -58,6 +63,8 @@ export function backupsStay(checker: Checker): Invariant {
     };
     return {
         onEvent({ kind, detail, host: name = "", values }) {
+            const file = values?.["FILE"] ?? "";
+            if (detail === "upload-finish" && file.startsWith(`${BACKUP_DIRECTORY}/`)) moved.add(posix.basename(file));
             if (kind !== "program" || detail !== "backup") return;
             const host = checker.sim.getHost(name);
             const seen = disks.get(host.files)?.seen ?? new Set();
