@@ -4,6 +4,7 @@ import { InputError, isFailure, messageOf, REFUSAL } from "../provider/basics/er
 import { formatCount, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
+import { REMOVE_UNREACHABLE_ENV } from "../provider/model/program/intent";
 import { storedBundlePath } from "../provider/model/recovery/backups";
 import { MKE_RESTORE_WARNING } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
@@ -66,6 +67,7 @@ export const restore: Command = (program, terminal, recordExit) =>
                 print([
                     "",
                     `Restored. List ${on} and the other new controllers in the program, then run \`pulumi up --refresh\`.`,
+                    `If you reinstalled machines at their old addresses, list those in ${REMOVE_UNREACHABLE_ENV} for that run.`,
                 ]);
             return EXIT.success;
         }),

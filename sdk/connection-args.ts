@@ -25,8 +25,8 @@ interface LoginArgs {
      * The host key that this host must present, as a public key (`ssh-ed25519 AAAA…`) or a fingerprint (`SHA256:…`). A mismatch
      * fails the connection without a retry. A bastion host has its own `proxy.hostKey`.
      *
-     * Default: the first key that the node's own host presents is pinned in state for as long as the node is alive. The keys of
-     * other hosts (helper controllers, bastion hosts) are not verified, except against known_hosts with `openSsh`.
+     * Default: the first key that the node's own host presents is pinned in state, also for the stack's other nodes. The keys of
+     * other hosts (other stacks' controllers, bastion hosts) are not verified, except against known_hosts with `openSsh`.
      *
      * Set to `"any"` to turn host key verification off: any key is accepted, none is pinned, and known_hosts is ignored.
      */

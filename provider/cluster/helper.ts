@@ -77,11 +77,12 @@ async function searchHelper(request: HelperRequest, deadline: Deadline): Promise
     const search: HelperSearch = { skipped: [] };
     const { skipped } = search;
     // The target's SSH host key changes if the cluster was restored on a new machine at the same address. So a host key
-    // error from step 2 may be stored, to let step 4 verify the target by the pinned CA. The stored error is thrown if
-    // no helper is found.
+    // error from step 2 may be stored, to let step 4 verify the target by the pinned CA if the user has confirmed the
+    // new machine. The stored error is thrown if no helper is found.
     const hostKeyMismatch = new DeferredHostKeyMismatch(
         request.expectedCluster.caFingerprint ? request.targetAsHelper : undefined,
         request.candidates,
+        skipped,
     );
     const tryCandidates = (
         all: readonly ControllerAddress[],
@@ -261,7 +262,8 @@ async function connectViaTargetIfAlone(
     const otherControllers = possibleMembers(search);
     if (request.targetAsHelper === undefined || search.targetState?.isUnreachable === true) return undefined;
     const areOthersDown = otherControllers.every(
-        ({ isUnreachable, isK0sUnresponsive }) => isUnreachable || isK0sUnresponsive,
+        ({ isUnreachable, isK0sUnresponsive, hasOtherHostKey }) =>
+            isUnreachable || isK0sUnresponsive || hasOtherHostKey,
     );
     // If another controller's k0s responds, the target may not be the only controller.
     if (!areOthersDown) return undefined;

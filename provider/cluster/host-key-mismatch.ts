@@ -1,5 +1,6 @@
-import { isFailure, type MkeError } from "../basics/errors";
+import { HostKeyError, isFailure, type MkeError } from "../basics/errors";
 import type { ControllerAddress } from "../model/inputs";
+import { changedHostKeysAdvice, type SkippedCandidate } from "./no-helper";
 
 /**
  * Holds back an SSH host key error while `connectCluster` searches for a controller through which to reach the cluster.
@@ -8,7 +9,7 @@ import type { ControllerAddress } from "../model/inputs";
  * c1's address. The host key in the Pulumi state no longer matches, although c1 runs the right cluster. The search then
  * proceeds as follows:
  * 1. Asking c1 for other controllers fails with a HostKeyError. `deferError` stores the error.
- * 2. The search logs in to c1, and identifies it by the expected cluster CA instead of by the host key.
+ * 2. If the user has confirmed the new machine, the search logs in to c1, and identifies it by the expected cluster CA.
  * 3. If that fails too, `rethrow` reports the stored error.
  */
 export class DeferredHostKeyMismatch {
@@ -22,6 +23,8 @@ export class DeferredHostKeyMismatch {
         private readonly target: ControllerAddress | undefined,
         /** The controllers that are listed for the cluster. They may include the target. */
         private readonly candidates: readonly ControllerAddress[],
+        /** The candidates that the search has skipped so far. */
+        private readonly skipped: readonly SkippedCandidate[],
     ) {}
 
     /** The `catch` handler for step 1. Stores the error and returns an empty list of controllers, or else throws. */
@@ -34,7 +37,8 @@ export class DeferredHostKeyMismatch {
         const usesPassword = (password ?? sudoPassword) !== undefined;
         const isOnlyController = candidates.every(({ host }) => host === target.host);
         if (usesPassword && isOnlyController) throw error;
-        this.error = error;
+        const others = this.skipped.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
+        this.error = new HostKeyError({ ...error.details, advice: changedHostKeysAdvice([target.host, ...others]) });
         return [];
     };
 

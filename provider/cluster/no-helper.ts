@@ -33,6 +33,7 @@ import {
     CandidateWithOtherCa,
     K0sUnresponsive,
 } from "./unusable-helper";
+import { confirmNewMachinesAdvice } from "../model/waivers";
 import { LostHostError } from "./lost-hosts";
 import { type ControllerCondition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
@@ -97,6 +98,8 @@ export interface SkippedCandidate extends ControllerState {
     readonly isUnreachable?: boolean;
     /** Its SSH server has rejected every credential. */
     readonly isLoginRejected?: boolean;
+    /** It has got no login, because its SSH host key is not the expected one. */
+    readonly hasOtherHostKey?: boolean;
     /** SSH works and the host has cluster data, but k0s does not respond or runs no etcd. */
     readonly isK0sUnresponsive?: boolean;
     /** The SSH login succeeded, but the inspection timed out. */
@@ -132,6 +135,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         neverJoined: error instanceof NeverJoined,
         isUnreachable: error instanceof AwayError,
         isLoginRejected: isFailure(error) && error.details.isLoginRejected === true,
+        hasOtherHostKey: isFailure(error, "host-key"),
         isK0sUnresponsive,
         hasTimedOut: isFailure(error, "timeout"),
         hasServerError: error instanceof NoLeader || isServerError(error),
@@ -302,6 +306,14 @@ function missingClusterAdvice({ stack = "new" }: SearchContext): string {
 const CREDENTIALS_ADVICE =
     "Check the user and the credentials for the controllers. They come from this node's `connection`, unless you set `cluster.connection`.";
 
+export function changedHostKeysAdvice(hosts: readonly string[]): string {
+    return adviceText([
+        confirmNewMachinesAdvice(hosts),
+        "If a controller only has a new key, or its `connection.hostKey` is set, set that input to the new key.",
+        "Otherwise find out which machine responds at that address.",
+    ]);
+}
+
 function otherControllerAdvice(
     { target, mayBeLastController, isClusterKnown }: SearchContext,
     candidates: readonly SkippedCandidate[],
@@ -309,10 +321,12 @@ function otherControllerAdvice(
     // One usable controller is enough.
     const repairable = candidates.find(({ repairAdvice }) => repairAdvice !== undefined);
     if (repairable?.repairAdvice !== undefined) return `For ${repairable.host}: ${repairable.repairAdvice}`;
+    const changed = candidates.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
     const rotationAdvice = `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`;
     const isAboutCredentials = rejectAllLogins(candidates);
     const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
     return adviceText([
+        changed.length > 0 ? changedHostKeysAdvice(changed) : undefined,
         isAboutCredentials ? [CREDENTIALS_ADVICE, rotationAdvice] : undefined,
         "Name a running controller of this cluster in " +
             `\`cluster.controllers\`${target === undefined ? "" : `, other than ${target}`}, and check its ` +

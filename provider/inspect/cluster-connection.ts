@@ -5,6 +5,7 @@ import { prefixedLog } from "../basics/log";
 import { withProgressLog } from "../basics/progress";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
+import type { HostOpener } from "../cluster/shared-controller";
 import type { QueryInputs } from "../inputs/query-inputs";
 
 /** Options of the caller. `name` prefixes its log lines, and `onLogLine` receives them (default: standard output). */
@@ -21,6 +22,8 @@ export interface CallerOptions {
      * Default false.
      */
     readonly modifiesCluster?: boolean;
+    /** The SSH host key that a stack's state pins for an address. */
+    readonly pinnedKeyAt?: (host: string) => string | undefined;
 }
 
 const { openHost, closeAll } = createHostPool();
@@ -34,14 +37,15 @@ let runningActions = 0;
  */
 export async function withClusterConnection<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
-    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false }: CallerOptions,
+    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, pinnedKeyAt }: CallerOptions,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, onLogLine);
+    const openPinned: HostOpener = (host, connection) => openHost(host, connection, pinnedKeyAt?.(host));
     const request = {
         candidates: controllers,
         target: undefined,
-        openHost,
+        openHost: pinnedKeyAt === undefined ? openHost : openPinned,
         log,
         isReadOnlyCaller: !modifiesCluster,
         expectedCluster: omitUndefined({ clusterId: id, caFingerprint }),

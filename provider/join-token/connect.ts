@@ -9,6 +9,7 @@ import { withClusterConnection } from "../inspect/cluster-connection";
 import type { ClusterInputs, ControllerAddress } from "../model/inputs";
 import { JOIN_TOKEN_TYPE, type JoinTokenInputs, type JoinTokenState } from "../model/options/join-token";
 import { buildResourceUrn, parseOwner } from "../model/program/owner";
+import { loadHostKeys, pinnedKeyAt } from "../operations/reconcile/host-keys";
 import type { Run } from "../run/run";
 
 type Action<T> = (connection: ClusterConnection, deadline: Deadline) => Promise<T>;
@@ -22,15 +23,18 @@ export function clusterOf({ cluster }: JoinTokenInputs): ClusterInputs {
 }
 
 /** Connects to whichever cluster the inputs lead to. */
-export function withListedCluster<T>(
+export async function withListedCluster<T>(
+    run: Run,
     inputs: JoinTokenInputs,
     action: Action<T>,
     { shouldRetryConnect = false, cluster = clusterOf(inputs) } = {},
 ): Promise<T> {
+    await loadHostKeys(run, inputs.owner);
     const caller = {
         name: parseOwner(inputs.owner).name,
         onLogLine: (line: string): void => logOf(inputs).line(line, "debug"),
         shouldRetryConnect,
+        pinnedKeyAt: (host: string) => pinnedKeyAt(run, host),
         // A read-only caller may be given an inspection that predates this run's changes.
         modifiesCluster: true,
     };
@@ -65,12 +69,12 @@ export async function withIssuingCluster<T>(run: Run, state: JoinTokenState, act
     };
     for (const list of lists) {
         try {
-            return await withListedCluster(state, trackedAction, {
+            return await withListedCluster(run, state, trackedAction, {
                 cluster: { ...stored, id: clusterId, controllers: list() },
             });
         } catch (error) {
             if (progress.hasConnected || !isFailure(error)) throw error;
         }
     }
-    return withListedCluster(state, action, { cluster: stored });
+    return withListedCluster(run, state, action, { cluster: stored });
 }

@@ -26,6 +26,7 @@ export async function create(run: Run, checked: RawObject): Promise<JoinTokenSta
     const inputs = withoutHiddenInputs(checked) as unknown as JoinTokenInputs;
     await followControllers(run, inputs);
     return withListedCluster(
+        run,
         inputs,
         async (connection, deadline) => {
             const { helperController, helperControllerFacts, kube } = connection;
@@ -71,6 +72,7 @@ export async function create(run: Run, checked: RawObject): Promise<JoinTokenSta
 export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenInputs): Promise<JoinTokenState> {
     await followControllers(run, inputs);
     const { plan, replacementReason } = await withListedCluster(
+        run,
         inputs,
         async (connection, deadline) => {
             await revokeUnstored(run, connection, inputs, deadline);

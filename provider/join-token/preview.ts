@@ -52,7 +52,7 @@ export async function check(run: Run, olds: RawObject, { intent, ...news }: RawO
     // Pulumi calls no `diff` for a new resource. If the cluster is unreachable, `create` reports that.
     if (olds["owner"] === undefined && !containsUnknown(inputs) && pendingControllers(run).length === 0) {
         const facts = await bestEffort(
-            withListedCluster(inputs, (connection, deadline) => gatherJoinFacts(connection, inputs, deadline)),
+            withListedCluster(run, inputs, (connection, deadline) => gatherJoinFacts(connection, inputs, deadline)),
         );
         if (facts !== undefined) requirePlan(planJoinToken(facts, inputs));
     }
@@ -95,7 +95,7 @@ async function observeReasons(
         containsUnknown(inputs) || mayClusterChange ? { ...state, cluster: reachableCluster(state, inputs) } : inputs;
     let observation: TokenObservation;
     try {
-        observation = await withListedCluster(known, async (connection, deadline) =>
+        observation = await withListedCluster(run, known, async (connection, deadline) =>
             observeToken(
                 connection,
                 state,

@@ -67,6 +67,8 @@ export interface WipedNode {
     readonly nodeName: string;
     /** Only a controller has one. */
     readonly memberId?: string | undefined;
+    /** The only evidence is a changed SSH host key, which nothing has confirmed. */
+    readonly hasNewHostKey?: true;
 }
 
 /** The API server that a worker's kubelet uses now. */

@@ -1,6 +1,7 @@
 /** The advice that offers an environment variable to override a check. Each offer states all that the variable gives up. */
 import { adviceToPaste, formatMessage } from "../basics/message";
 import { shellQuoteIfNeeded } from "../basics/shell";
+import { shortList } from "../basics/text";
 import { ACCEPT_DEGRADED_ENV } from "./checks/health";
 import { removeUnreachableCommand } from "./program/intent";
 import { ALLOW_SETTINGS_ENV } from "./settings/table";
@@ -32,6 +33,10 @@ export function acceptNodeAdvice(nodeName: string): string {
 
 export function permitRemovalAdvice(purpose: string, hosts: readonly string[], ...flags: readonly string[]): string {
     return offer(purpose, [removeUnreachableCommand(hosts), ...flags].join(" "), REMOVE_UNREACHABLE_COST);
+}
+
+export function confirmNewMachinesAdvice(hosts: readonly string[]): string {
+    return permitRemovalAdvice(`If you reinstalled or replaced ${shortList(hosts)}`, hosts, "--refresh");
 }
 
 export function allowSettingsAdvice(purpose: string, names: readonly string[]): string {

@@ -321,7 +321,7 @@ async function checkHostOnly(
     const { report, unknownInputs } = check;
     // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
     const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
-    const machine = await tryConnectAndProbe(withPreviewTimeouts({ ...inputs, preflight }));
+    const machine = await tryConnectAndProbe(check.run, withPreviewTimeouts({ ...inputs, preflight }));
     if ("skipped" in machine) {
         report.logNotChecked(JOIN_SUBJECT, `${reason}; ${machine.skipped}`);
         return;

@@ -53,10 +53,12 @@ export class KnownOutputs {
         return known?.wasStored === true && known.outs.role === "worker" ? known.outs : undefined;
     }
 
+    list(): NodeOutputs[] {
+        return [...this.byName.values()].flatMap((machines) => [...machines.values()].map(({ outs }) => outs));
+    }
+
     findMember(clusterId: string, memberId = ""): NodeOutputs | undefined {
-        return [...this.byName.values()]
-            .flatMap((machines) => [...machines.values()])
-            .find(({ outs }) => outs.clusterId === clusterId && outs.memberId === memberId)?.outs;
+        return this.list().find((outs) => outs.clusterId === clusterId && outs.memberId === memberId);
     }
 
     /** The controllers that this run has added to the cluster. */

@@ -101,7 +101,7 @@ describe("the page on sequences", function () {
                 assertDescribed("Adding a node", added, kind);
                 await world.settle();
 
-                world.sim.getHost(name).replaceWithBlankMachine();
+                world.sim.getHost(name).replaceWithBlankMachine({ keepsHostKey: true });
                 await world.settle();
                 const outs = await world.refresh(name, made);
                 const rebuilt = await captureStages(

@@ -65,8 +65,9 @@ describe("the steps of a dry run", function () {
 
     it("are those that run when a stopped node is repaired and a wiped one is rebuilt", async () => {
         const made = await world.create("w1");
-        for (const damage of ["stopService", "replaceWithBlankMachine"] as const) {
-            world.sim.getHost("w1")[damage]();
+        const host = world.sim.getHost("w1");
+        for (const damage of [() => host.stopService(), () => host.replaceWithBlankMachine({ keepsHostKey: true })]) {
+            damage();
             await world.settle();
             const outs = await world.refresh("w1", made);
             const { update } = await reportOn("w1", outs as unknown as NodeOutputs);

@@ -8,6 +8,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { newSshKey } from "../world/support/ssh-key";
+import { confirmingNewMachines } from "../world/support/new-machines";
 
 describe("the SSH key that a host showed first", function () {
     this.timeout("5m");
@@ -51,16 +52,17 @@ describe("the SSH key that a host showed first", function () {
         assert.equal((await world.update("w1", id, named, short))["hostKey"], keyOf("w1"));
     });
 
-    it("binds nobody once the node is dead: the machine that has its address takes its place", async () => {
+    it("gives way once the node is dead and the user confirms the machine that has its address", async () => {
         world = await TestCluster.start(["w1"]);
         const { id, outs } = await world.create("w1");
         world.sim.getHost("w1").replaceWithBlankMachine();
         await world.settle();
         closeAll();
-        const seen = await world.refresh("w1", { id, outs });
+        const confirmed = [world.sim.getHost("w1")];
+        const seen = await confirmingNewMachines(confirmed, () => world.refresh("w1", { id, outs }));
         assert.match(String(seen["state"]), /^rebuild: the host's machine ID differs/);
         assert.equal(seen["hostKey"], outs["hostKey"]);
-        const rebuilt = await world.update("w1", id, seen);
+        const rebuilt = await confirmingNewMachines(confirmed, () => world.update("w1", id, seen));
         assert.deepEqual([rebuilt["status"], rebuilt["hostKey"]], ["ready", keyOf("w1")]);
     });
 

@@ -16,7 +16,7 @@ describe("the Node of a wiped host", function () {
         const made = await world.create("w1");
         const host = sim.getHost("w1");
         const { machineId } = host;
-        host.replaceWithBlankMachine();
+        host.replaceWithBlankMachine({ keepsHostKey: true });
         host.machineId = machineId;
         await world.settle();
         await world.create("c3", { backup: { skip: true } });
@@ -44,7 +44,7 @@ describe("the Node of a wiped host", function () {
             );
             assert.deepEqual(departing(), []);
         };
-        sim.getHost("w1").replaceWithBlankMachine();
+        sim.getHost("w1").replaceWithBlankMachine({ keepsHostKey: true });
         await world.settle();
         let rebuilt = await world.refresh("w1", { id, outs });
         await moved(async () => (rebuilt = await world.update("w1", id, rebuilt)));

@@ -43,7 +43,7 @@ describe("a controller that was there, named by another address than etcd's", fu
 
     it("is rebuilt on the blank machine that took its place", async () => {
         const { sim } = world;
-        sim.getHost("c4").replaceWithBlankMachine();
+        sim.getHost("c4").replaceWithBlankMachine({ keepsHostKey: true });
         await sim.runFor(120);
         const outs = await world.refresh("c4", made);
         assert.match(String(outs["state"]), /^rebuild: /);

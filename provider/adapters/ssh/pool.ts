@@ -21,7 +21,11 @@ export function createHostPool(): HostPool {
     const pool = new SshPool();
     return {
         openHost: (address, connection, pinnedFingerprint) => {
-            const endpoint = pool.endpoint(address, connection, pinnedFingerprint);
+            const endpoint = pool.endpoint(
+                address,
+                connection,
+                connection.hostKey === undefined ? pinnedFingerprint : undefined,
+            );
             const shell = new RootShell(endpoint, address, connection.sudoPassword);
             return new UnboundSshHost(address, endpoint, shell);
         },

@@ -35,12 +35,16 @@ export interface Route {
 /** Loaded lazily, because most programs use the built-in client. */
 const loadClient = () => require("./openssh/client") as typeof import("./openssh/client");
 
-/** Called for every new connection, so that an edited configuration or a rotated key takes effect at once. */
+/**
+ * Called for every new connection, so that an edited configuration or a rotated key takes effect at once. `isStrict`
+ * overrides StrictHostKeyChecking, so that only a key that known_hosts vouches for gets a login.
+ */
 export async function resolveRoute(
     host: string,
     connection: SshSettings,
     openViaBastion: OpenStream | undefined,
     deadline: Deadline,
+    { isStrict = false } = {},
 ): Promise<Route> {
     const { openSsh = false } = connection;
     if (openSsh === false) {
@@ -58,7 +62,8 @@ export async function resolveRoute(
         };
     }
     const settings = openSsh === true ? {} : openSsh;
-    const config = await readConfig(host, connection, settings, deadline);
+    const configured = await readConfig(host, connection, settings, deadline);
+    const config = isStrict ? { ...configured, strictHostKeyChecking: "true" } : configured;
     const sshSettings = { ...connection, user: config.user, port: config.port };
     const knownHost = connection.hostKey === undefined ? await readKnownHost(config, deadline) : undefined;
     const login =

@@ -9,12 +9,13 @@
  * In this file, a "session" is an established SSH connection, and a "dial" is an attempt to establish a session.
  */
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
-import { ConnectionError, MkeError } from "../../basics/errors";
+import { ConnectionError, isFailure, MkeError, NO_CONNECTION, recover } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
-import { dial } from "./dial";
+import { dial, type DialedConnection } from "./dial";
 import { unreachableAdvice } from "./dial-failure";
+import type { HostKey } from "./host-key";
 import { LateKeyError } from "./late-authorized-key";
 import { type MachinePin, peerKey } from "./peer";
 import type { Queue } from "../../basics/queue";
@@ -52,6 +53,8 @@ export class SharedConnections {
     /** Counted across dials, so that a new dial does not start again with the shortest pause. */
     private rejectionCount = 0;
     private hasLoggedIn = false;
+    /** By pinned fingerprint: the key that the host has presented instead, and that known_hosts vouches for. */
+    private readonly confirmedKeys = new Map<string, HostKey>();
     private resolvedPort: number | undefined;
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
     private readonly keepOpenHandles = new Set<object>();
@@ -59,7 +62,9 @@ export class SharedConnections {
     constructor(private readonly access: ServerAccess) {}
 
     /** Returns a session to the pinned machine, dialling if necessary. Without a pin, any machine is accepted. */
-    async getSession(pin: MachinePin | undefined, deadline: Deadline): Promise<SshSession> {
+    async getSession(requested: MachinePin | undefined, deadline: Deadline): Promise<SshSession> {
+        const confirmedKey = isStoredPin(requested) && this.confirmedKeys.get(requested.hostKey.fingerprint);
+        const pin = confirmedKey ? { hostKey: confirmedKey } : requested;
         const key = pin === undefined ? UNPINNED_KEY : peerKey(pin);
         // Await only if there is a dial to wait for. An unconditional `await` would yield before this caller has added
         // its dial to `pendingDials`. A concurrent caller with a different pin would miss that dial and log in too.
@@ -148,7 +153,7 @@ export class SharedConnections {
             const connection = await dial(target, route, reportingDeadline, (rejection) => {
                 this.rejection = rejection;
                 return (this.rejectionCount += 1);
-            });
+            }).catch((error: unknown) => this.dialIfKnownHost(pin, error, reportingDeadline));
             this.hasLoggedIn = true;
             this.lastFailure = undefined;
             const session: SshSession = new SshSession(host, connection, {
@@ -164,6 +169,22 @@ export class SharedConnections {
             this.rejection = undefined;
             releaseSlot();
         }
+    }
+
+    /** As with `ssh`, known_hosts confirms a changed host key. Throws `failure` unless it does. */
+    private async dialIfKnownHost(
+        pin: MachinePin | undefined,
+        failure: unknown,
+        deadline: Deadline,
+    ): Promise<DialedConnection> {
+        const { host, sshSettings, openViaBastion } = this.access;
+        const usesKnownHosts = Boolean(sshSettings.openSsh) && sshSettings.hostKey === undefined;
+        if (!isFailure(failure, "host-key") || !isStoredPin(pin) || !usesKnownHosts) throw failure;
+        const route = await resolveRoute(host, sshSettings, openViaBastion, deadline, { isStrict: true });
+        const dialled = dial({ host, pin: undefined, isFirstContact: false }, route, deadline, () => 0);
+        const connection = await recover(dialled, NO_CONNECTION, () => Promise.reject(failure));
+        this.confirmedKeys.set(pin.hostKey.fingerprint, connection.peer.hostKey);
+        return connection;
     }
 
     private cancelIdleTimer(session: SshSession): void {
@@ -203,4 +224,9 @@ export class SharedConnections {
             ...unreachableAdvice({ port, input }),
         });
     }
+}
+
+/** A pin with an address comes from this operation's own connection, and never gives way. */
+function isStoredPin(pin: MachinePin | undefined): pin is MachinePin {
+    return pin !== undefined && pin.address === undefined;
 }

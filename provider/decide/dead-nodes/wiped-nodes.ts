@@ -7,7 +7,7 @@ import { shellQuoteIfNeeded } from "../../basics/shell";
 import { shortList } from "../../basics/text";
 import { type ClusterFacts, type NodeObject, tryParseMemberId, type WipedNode } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
-import { permitRemovalAdvice } from "../../model/waivers";
+import { confirmNewMachinesAdvice, permitRemovalAdvice } from "../../model/waivers";
 import { buildNodeUrn } from "../../model/program/owner";
 import type { Impact } from "../../model/rollout/impact";
 
@@ -35,6 +35,8 @@ export function assumeErasedMembers(cluster: ClusterFacts): ClusterFacts {
 }
 
 export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): string {
+    if (wipedNodes.some(({ hasNewHostKey }) => hasNewHostKey))
+        return `An SSH host key has changed. ${confirmNewMachinesAdvice(wipedNodes.map(({ host }) => host))}`;
     const names = shortList(wipedNodes.map(({ nodeName }) => nodeName));
     const hosts = wipedNodes.filter(({ memberId }) => memberId !== undefined).map(({ host }) => host);
     // etcd admits no member while another one is down, so two wiped members block each other's rebuilds.

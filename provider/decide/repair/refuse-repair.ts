@@ -4,7 +4,8 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
 import { summarizeDrift } from "../../model/drift-sentences";
-import { permitRemovalAdvice } from "../../model/waivers";
+import { confirmNewMachinesAdvice, permitRemovalAdvice } from "../../model/waivers";
+import { statusOf } from "../dead-nodes/dead-nodes";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { type Refusal, refuse } from "../plans/refusal";
 import { type Facts, hasPartialChanges } from "../tasks/facts";
@@ -51,28 +52,32 @@ export function refuseRepair(
 /**
  * Refuses to update a host whose SSH host key has changed. How long the refusal lasts depends on the expected key:
  * - A key from `connection.hostKey` is enforced until the user changes that input.
- * - A key that is only recorded in the Pulumi state is enforced while the old node is alive. A machine that was just
- *   replaced may still appear alive in the cluster, so the caller rechecks for a while before it fails.
+ * - A key that is only recorded in the Pulumi state is enforced until the old node is dead and the user confirms the new
+ *   machine. A machine that was just replaced may still appear alive in the cluster, so the caller rechecks for a while.
  */
 export function refuseOtherHostKey(facts: Facts): Refusal {
     const { hostKey, openSsh } = facts.inputs.connection;
     const isKeyConfigured = hostKey !== undefined;
-    // With openSsh the expected key may come from known_hosts, which also applies to a dead node.
-    const aliveClause = isKeyConfigured || Boolean(openSsh) ? "" : ", and the node in the state is alive";
+    const isDead = statusOf(facts.state, facts.cluster).livenessState === "dead";
+    const isFinal = isKeyConfigured || isDead;
+    // With openSsh the expected key may come from known_hosts, which no permission overrides.
+    const aliveClause = isFinal || Boolean(openSsh) ? "" : ", and the node in the state is alive";
     return {
         ...refuse(`the host shows a different SSH host key than expected${aliveClause}`, [
             firstLine(facts.unreachableReason ?? ""),
         ]),
         stage: "repairing",
         advice: adviceText([
+            isDead && !isKeyConfigured ? confirmNewMachinesAdvice([facts.inputs.host]) : undefined,
             "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that " +
-                "key (on the host: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again.",
-            "If the old node is still running and should be removed, change `triggers`.",
+                "key (on the host: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run " +
+                (isDead ? "`pulumi up --refresh`." : "`pulumi up` again."),
+            isDead ? undefined : "If the old node is still running and should be removed, change `triggers`.",
             "Otherwise find out which machine responds at this address.",
             nothingChangedNote(hasPartialChanges(facts)).effect,
         ]),
         adviceStatesEffect: true,
-        ...(isKeyConfigured
+        ...(isFinal
             ? { failsWithoutWaiting: true }
             : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, topic: "living-node" }),
     };

@@ -51,10 +51,15 @@ export function decideDrift(facts: Facts): DriftDecision {
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
     if (facts.hasHostKeyMismatch !== true) return decideUnreachable(facts);
-    // A new host key may mean that the machine was recreated. The key is accepted once the cluster shows that the old
-    // machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
-    const shouldRecheck = facts.inputs.connection.hostKey === undefined;
+    // A new host key may mean that the machine was recreated. A confirmed key is accepted once the cluster shows that the
+    // old machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
+    const shouldRecheck = facts.inputs.connection.hostKey === undefined && !isSupplanted(facts);
     return { drift: [HOST_KEY_DRIFT], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
+}
+
+/** The node is dead, and a host with another SSH host key has its address. */
+function isSupplanted({ hasHostKeyMismatch, state, cluster }: Facts): boolean {
+    return hasHostKeyMismatch === true && statusOf(state, cluster).livenessState === "dead";
 }
 
 /** A host whose node is not dead may only be rebooting. Every refresh would wait for a blocked one, so the wait is short. */
@@ -82,7 +87,9 @@ function withApiServerFault(repair: Repair | undefined, facts: Facts): Repair | 
 
 export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Facts, decision: DriftDecision): T {
     const { host, cluster, inputs, requested } = facts;
-    if (host === undefined) return withDrift(outs, "unreachable", decision.drift);
+    // The update rebuilds the node if the program confirms the new key, which a refresh cannot see.
+    if (host === undefined)
+        return withDrift(outs, "unreachable", decision.drift, isSupplanted(facts) ? "erase" : undefined);
     const k0sVersion = host.status.state === "responding" ? host.status.version : outs.k0sVersion;
     // It also counts as drift if an upgrade left the controllers on different k0s versions, and the program's inputs
     // (`requested`) would not finish that upgrade.

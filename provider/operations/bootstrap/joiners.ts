@@ -52,7 +52,7 @@ export async function probeJoiners(nodes: readonly NodeInputs[], version: string
 
 async function probeJoiner(inputs: NodeInputs, version: string): Promise<Joiner | undefined> {
     const probeStartedAt = Date.now();
-    const hostContext = await tryConnectAndProbe(withJoinVersion(inputs, version));
+    const hostContext = await tryConnectAndProbe(undefined, withJoinVersion(inputs, version));
     if ("skipped" in hostContext) {
         logOf(inputs).line(`not checked before the bootstrap: ${hostContext.skipped}`);
         return undefined;

@@ -1,8 +1,8 @@
 import { formatMessage } from "../../basics/message";
-import { openHost } from "../../adapters/ssh/pool";
 import { bestEffort } from "../../basics/best-effort";
 import { addressesOf, haveCommonAddress, peerAddressesOf } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
+import { pinnedOpenerOf } from "../reconcile/host-keys";
 import type { Session } from "../reconcile/session";
 import { probeBriefly } from "../reconcile/target";
 
@@ -58,11 +58,15 @@ function hostsJoiningBeforeRemovals({ run: { program }, inputs, cluster }: Sessi
  * True if the host is not an etcd member yet. Probes the host for its addresses, because the program may list a member
  * by a DNS name or public address that etcd does not know. False if the probe fails.
  */
-async function hasYetToJoin({ inputs }: Session, host: string, peerAddresses: readonly string[]): Promise<boolean> {
+async function hasYetToJoin(
+    { inputs, run }: Session,
+    host: string,
+    peerAddresses: readonly string[],
+): Promise<boolean> {
     // Fall back to the joining node's SSH settings, except for its host key, which would not match another host.
     const { hostKey: _, ...nodeConnection } = inputs.connection;
     const connection =
         inputs.cluster.controllers.find((controller) => controller.host === host)?.connection ?? nodeConnection;
-    const facts = await bestEffort(probeBriefly(openHost(host, connection), inputs));
+    const facts = await bestEffort(probeBriefly(pinnedOpenerOf(run)(host, connection), inputs));
     return facts !== undefined && !haveCommonAddress(addressesOf(facts), peerAddresses);
 }

@@ -135,7 +135,7 @@ export class Prefetch {
     private async copyToDependent(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
         if (this.isFinished) return;
         try {
-            const machine = await tryConnectAndProbe(withJoinVersion(inputs, source.version));
+            const machine = await tryConnectAndProbe(this.node.run, withJoinVersion(inputs, source.version));
             // Write only to an unused ("unclaimed") host, which has no k0s service, no k0s data and no owner.
             if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
             const { hostFacts, inputs: nodeInputs } = machine;

@@ -38,6 +38,7 @@ import type { Run } from "../../run/run";
 import { withActualValues } from "./actual-values";
 import { withResolvedServers } from "./api-servers";
 import { withGhosts } from "./ghosts";
+import { expectsNewMachine } from "./host-keys";
 import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
 import { READ_CLUSTER_SECONDS, type ProbeResult, probeHost, probePossiblyDeadHost } from "./probe-host";
@@ -254,7 +255,7 @@ async function gatherSituation(
 
 /**
  * Whether to accept an SSH host key that differs from the key in the state (safety.md 4). A key that the program sets
- * in `connection.hostKey` is never overridden. Otherwise the new key is accepted in two cases:
+ * in `connection.hostKey` is never overridden. Otherwise the user must expect a new machine, and one of these must hold:
  * - The cluster reports the node as dead.
  * - The node is being removed, and a different machine now has its address. The removal does not touch that machine.
  */
@@ -265,6 +266,9 @@ async function shouldAcceptNewHostKey(
 ): Promise<boolean> {
     const { inputs, state } = session;
     if (inputs.connection.hostKey !== undefined) return false;
+    const isConfirmed =
+        inputs.onUnreachable === "remove-from-cluster" || expectsNewMachine(session.run, { ...inputs, ...state });
+    if (!isConfirmed) return false;
     // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
     if (assessLiveness(findNodeAndMember(state, cluster), cluster).livenessState === "dead") return true;
     if (action !== "remove") return false;

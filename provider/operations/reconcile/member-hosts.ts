@@ -12,6 +12,7 @@ import { containsUnknown, isObject } from "../../model/raw-object";
 import type { Run } from "../../run/run";
 import type { MemberHost, OpenOptions, Operation } from "../../stages/operation";
 import { inputsFromOutputs } from "../../state/outputs";
+import { pinnedKeyAt } from "./host-keys";
 import { siblingInputs } from "./recorded-controller";
 import { hostContextOf, openTarget, probeTarget, shortTimeoutSeconds } from "./target";
 
@@ -40,7 +41,7 @@ export async function openMemberHost(
     const isUnverifiable = !isHelper && listed === undefined && stored === undefined && risksLeakingCredentials(inputs);
     const isHealthy = member.health === "healthy";
     if (isUnverifiable || (!isHealthy && run.unresponsiveHosts.has(host))) return undefined;
-    const node = { inputs, state: stored ?? {} };
+    const node = { inputs, state: stored ?? { hostKey: pinnedKeyAt(run, host) } };
     const target = isHelper ? helperController : openTarget(node);
     const seconds = isHealthy ? shortTimeoutSeconds(inputs) : UNHEALTHY_MEMBER_SECONDS;
     const probe = (): Promise<HostFacts> => probeTarget(target, node, seconds);

@@ -9,7 +9,6 @@
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
-import { openHost } from "../../adapters/ssh/pool";
 import { readEnvList } from "../../basics/env-list";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
@@ -34,6 +33,7 @@ import { openController } from "./recorded-controller";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
+import { pinnedOpenerOf } from "./host-keys";
 import { openUnseenNode } from "./other-hosts";
 import type { NodeObject } from "../../model/cluster";
 
@@ -83,7 +83,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     node.progress = { ...newProgress(installedBinary), hasStartedChanges, hostChanged, ...omitUndefined({ origin }) };
     const unseenHosts = new Map<string, HostView | undefined>();
     const openUnseen = async (other: NodeObject): Promise<HostView | undefined> => {
-        unseenHosts.set(other.uid, unseenHosts.get(other.uid) ?? (await openUnseenNode(inputs, other)));
+        unseenHosts.set(other.uid, unseenHosts.get(other.uid) ?? (await openUnseenNode(run, inputs, other)));
         return unseenHosts.get(other.uid);
     };
     const operation: Operation = {
@@ -173,13 +173,11 @@ export function withHostAccess(operation: Operation, { target, inputs }: Session
  * Returns SSH access to the other controllers. Before a controller joins, each of them tests its connection to the
  * joining host (safety.md 16). The first entry is the "helper", the controller through which the cluster is accessed.
  */
-export function openOtherControllers(
-    { inputs, cluster, clusterFacts }: HostOperation,
-    { unresponsiveHosts }: Run,
-): HostView[] {
+export function openOtherControllers({ inputs, cluster, clusterFacts }: HostOperation, run: Run): HostView[] {
+    const openHost = pinnedOpenerOf(run);
     const memberAddresses = peerAddressesOf(clusterFacts.members);
     const isGone = (host: string): boolean =>
-        unresponsiveHosts.has(host) && !haveCommonAddress([host], memberAddresses);
+        run.unresponsiveHosts.has(host) && !haveCommonAddress([host], memberAddresses);
     const otherControllers = inputs.cluster.controllers.filter(
         ({ host }) => host !== inputs.host && host !== cluster.helperController.address && !isGone(host),
     );

@@ -8,7 +8,9 @@ import { type ExpectedNode, isExpectedNode } from "../../decide/identity/identit
 import type { NodeObject } from "../../model/cluster";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { areInSameStack } from "../../model/program/owner";
+import type { Run } from "../../run/run";
 import type { HostContext } from "../../stages/operation";
+import { pinnedKeyAt } from "./host-keys";
 import type { NodeToProbe } from "./layout";
 import { hostContextOf, openTarget, PROBE_STAGE, probeTarget, shortTimeoutSeconds } from "./target";
 
@@ -27,26 +29,33 @@ export async function openOtherHost(
     throw new RefusedError({ stage: PROBE_STAGE, host: inputs.host, what, advice: "Run `pulumi up --refresh`." });
 }
 
-/** `openOtherHost` for a host without a stored host key. Returns the reason instead of throwing. */
+/**
+ * `openOtherHost` for a node whose state the caller lacks. Returns the reason instead of throwing. `run` supplies the
+ * pinned host key, which the hosts of a new cluster do not have.
+ */
 export async function tryConnectAndProbe(
+    run: Run | undefined,
     inputs: NodeInputs,
     seconds?: number,
     expected: ExpectedNode = {},
 ): Promise<HostContext | SkippedPreparation> {
     if (risksLeakingCredentials(inputs))
         return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };
-    return openOtherHost({ inputs, state: {} }, expected, seconds).catch((error: unknown) => {
-        if (!isFailure(error)) throw error;
-        return { skipped: reasonOf(error) };
-    });
+    return openOtherHost({ inputs, state: { hostKey: run && pinnedKeyAt(run, inputs.host) } }, expected, seconds).catch(
+        (error: unknown) => {
+            if (!isFailure(error)) throw error;
+            return { skipped: reasonOf(error) };
+        },
+    );
 }
 
 /**
  * In a targeted run, Pulumi does not show the state of the nodes that could take a volume, nor their credentials.
- * Tries this node's credentials on another Node of its stack. That host's key is unknown, so no password is sent, and the
+ * Tries this node's credentials on another Node of its stack. That host's key may be unknown, so no password is sent, and the
  * host must present the ownership token that its Node has. A program that pins host keys gets no such connection.
  */
 export async function openUnseenNode(
+    run: Run,
     own: NodeInputs,
     { addresses: [host], annotations }: NodeObject,
 ): Promise<HostView | undefined> {
@@ -54,7 +63,7 @@ export async function openUnseenNode(
     if (host === undefined || token === undefined || own.connection.hostKey !== undefined) return undefined;
     if (!areInSameStack(owner, own.owner)) return undefined;
     const inputs = { ...own, host };
-    const probed = await tryConnectAndProbe(inputs, undefined, { token });
+    const probed = await tryConnectAndProbe(run, inputs, undefined, { token });
     if ("skipped" in probed) return undefined;
     return openTarget({ inputs, state: omitUndefined({ hostKey: probed.hostFacts.hostKey }) });
 }

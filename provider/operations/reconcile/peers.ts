@@ -8,6 +8,7 @@ import { findDependentInputs, validDependentInputs } from "./dependents";
 import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
 import { isConnectionLost } from "./retry-policy";
 import { permits } from "../../model/rollout/impact";
+import { pinnedKeyAt } from "./host-keys";
 import { openMemberHost } from "./member-hosts";
 
 /** Each unreachable worker costs a connection timeout, so only this many are tried for each one that is needed. */
@@ -49,14 +50,15 @@ export function peersOf(run: Run, operation: Operation): Peers {
         async openWorkers(count) {
             const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
             const candidates = validDependentInputs(workers.slice(0, count * ATTEMPTS_PER_WORKER), inputs);
-            const hosts = await Promise.all(candidates.map((worker) => tryConnectAndProbe(worker)));
+            const hosts = await Promise.all(candidates.map((worker) => tryConnectAndProbe(run, worker)));
             return hosts.flatMap((host) => ("skipped" in host ? [] : host)).slice(0, count);
         },
         openMember: (member, options) => openMemberHost(run, operation, member, options),
         async isWorkerUnreachable(owner) {
             const worker = findDependentInputs(run, inputs, owner);
             if (worker === undefined || risksLeakingCredentials(worker)) return false;
-            const outcome = await openOtherHost({ inputs: worker, state: {} }, {}).catch((error: unknown) => error);
+            const state = { hostKey: pinnedKeyAt(run, worker.host) };
+            const outcome = await openOtherHost({ inputs: worker, state }, {}).catch((error: unknown) => error);
             return isConnectionLost(outcome) || isFailure(outcome, "timeout");
         },
     };

@@ -1,5 +1,4 @@
 /** Probes the hosts of other nodes, for facts that a controller's operation cannot get from the cluster. */
-import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { isFailure, MAY_PASS, type MkeError } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -16,6 +15,7 @@ import { type NodeOutputs } from "../../state/outputs";
 import type { Run } from "../../run/run";
 import { resolveServers } from "./api-servers";
 import { validDependentInputs } from "./dependents";
+import { pinnedOpenerOf } from "./host-keys";
 import { expectedPaths } from "./layout";
 import { tryConnectAndProbe } from "./other-hosts";
 import type { Session } from "./session";
@@ -51,7 +51,7 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
         .flatMap(({ peerHosts }) => peerHosts);
     const probes = inputs.cluster.controllers
         .filter(({ host }) => !haveCommonAddress([host], [inputs.host, ...healthyAddresses]))
-        .map(({ host, connection }) => probeErasedHost(run, openHost(host, connection), inputs));
+        .map(({ host, connection }) => probeErasedHost(run, pinnedOpenerOf(run)(host, connection), inputs));
     const hosts = await Promise.all(probes);
     return unhealthyMembers
         .filter((member) => hosts.some((host) => host && isErasedHostOf(member, host)))
@@ -76,7 +76,7 @@ async function recordWorkerMachineIds({ inputs, run }: Session, { nodes }: Clust
         // Skip a host that still has the address of a NotReady Node. It is most likely down, so a probe would time out.
         .filter(({ host }) => !haveCommonAddress([host], addresses))
         .map(async (worker) => {
-            const machine = await tryConnectAndProbe(worker, PROBE_SECONDS);
+            const machine = await tryConnectAndProbe(run, worker, PROBE_SECONDS);
             if (!("skipped" in machine)) run.program.recordMachineId(worker, machine.hostFacts.machineId);
         });
     await Promise.all(probes);

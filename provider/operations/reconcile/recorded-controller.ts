@@ -11,6 +11,7 @@ import type { Run } from "../../run/run";
 import { hasHook } from "../../stages/hooks";
 import type { HostContext } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
+import { pinnedKeyAt } from "./host-keys";
 import { openOtherHost } from "./other-hosts";
 import type { Session } from "./session";
 import { PROBE_STAGE } from "./target";
@@ -23,7 +24,8 @@ export async function openController(session: Session, controller: RecordedNode)
     const inputs = stored === undefined ? inferInputs(session, controller) : run.removalInputs(stored);
     const { peerAddress = controller.host } = controller;
     const expected = { clusterId, peerAddress, owner: inputs.owner, token: stored?.token };
-    const context = await openOtherHost({ inputs, state: stored ?? controller }, expected);
+    const state = stored ?? { ...controller, hostKey: pinnedKeyAt(run, controller.host) };
+    const context = await openOtherHost({ inputs, state }, expected);
     return stored === undefined ? context : withCurrentHooks(session, context, stored);
 }
 

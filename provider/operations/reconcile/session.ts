@@ -8,7 +8,6 @@
  * waiting for their connections to time out.
  */
 import type { HostView } from "../../adapters/host";
-import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { InputError, type MkeError } from "../../basics/errors";
@@ -37,6 +36,7 @@ import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
 import { readPreviousControllers } from "../inventory/previous-controllers";
+import { loadHostKeys, pinnedOpenerOf } from "./host-keys";
 import { expectedPaths, reprobeWithActualPaths, probePaths } from "./layout";
 import { shortTimeoutSeconds, logOf, openTarget } from "./target";
 import { retrying } from "../../basics/retry";
@@ -150,6 +150,7 @@ export async function openSession(
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
     const log = logOf(inputs);
+    await loadHostKeys(run, inputs.owner);
     const target = openTarget(node);
     const expectedCluster = clusterPinsOf(node);
     const { probe, earlyProbe, probeForHelperSearch } = createTargetProbes(node, target, { probesEarly });
@@ -167,7 +168,7 @@ export async function openSession(
     const request: HelperRequest = {
         expectedCluster,
         log,
-        openHost,
+        openHost: pinnedOpenerOf(run),
         unresponsiveHosts: run.unresponsiveHosts,
         dataDir: inputs.dataDir,
         k0sPath: inputs.k0s.installPath,
@@ -276,8 +277,8 @@ async function sharedProbe(node: ManagedNode, target: HostView): Promise<HostFac
     const deadline = Deadline.afterSeconds(shortTimeoutSeconds(node.inputs));
     const probe = (): Promise<HostFacts> => target.probe(paths, deadline);
     if (role === "worker") return probe();
-    const facts = await probeShared({ controller: { host, connection }, paths }, openHost, probe);
-    // The shared probe verifies an SSH host key from the inputs, but not the key in this node's state. If the host
+    const facts = await probeShared({ controller: { host, connection }, paths }, pinnedOpenerOf(node.run), probe);
+    // The shared probe accepts a changed SSH host key that is confirmed, even if this node is alive. If the host
     // presented a different key, probe again through `target`, which enforces the stored key.
     if (connection.hostKey !== undefined) return facts;
     const storedKey = node.state.hostKey;
@@ -311,6 +312,7 @@ export function readOnlyRequestOf(node: ManagedNode): ClusterRequest {
         candidates: listHelperCandidates(node, expectedCluster.clusterId),
         readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
         expectedCluster,
+        openHost: pinnedOpenerOf(run),
         isReadOnlyCaller: true,
         dataDir: inputs.dataDir,
         k0sPath: inputs.k0s.installPath,

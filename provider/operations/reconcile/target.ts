@@ -20,7 +20,7 @@ export const PROBE_STAGE = "probing the host";
 
 /** Opens the host over SSH. Unless the program specifies a host key, the key in the state is pinned. */
 export function openTarget({ inputs: { host, connection }, state }: NodeToProbe): HostView {
-    return openHost(host, connection, connection.hostKey === undefined ? state.hostKey : undefined);
+    return openHost(host, connection, state.hostKey);
 }
 
 /**

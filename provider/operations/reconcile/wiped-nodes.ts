@@ -1,14 +1,16 @@
 /** Finds the wiped nodes (decide/dead-nodes/wiped-nodes.ts). Probes only the hosts of nodes that are down. */
+import { isFailure, type MkeError } from "../../basics/errors";
 import { isErasedHostAt } from "../../decide/dead-nodes/dead-nodes";
 import { isErased } from "../../decide/dead-nodes/predecessors";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import { listKeptDownNodes } from "../../decide/removal/departing-nodes";
-import type { ClusterFacts } from "../../model/cluster";
+import type { ClusterFacts, WipedNode } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import type { Run } from "../../run/run";
 import { type NodeOutputs } from "../../state/outputs";
+import { pinnedKeyAt } from "./host-keys";
 import { siblingInputs } from "./recorded-controller";
 import { stackLog } from "./stored-outputs";
 import { probeErasedHost } from "./probe-erased";
@@ -21,25 +23,25 @@ interface Caller {
 }
 
 /** The result permits nothing destructive, so a run's operations share it. */
-const resultsByRun = new WeakMap<Run, Map<string, Promise<boolean>>>();
+const resultsByRun = new WeakMap<Run, Map<string, Promise<WipedNode | undefined>>>();
 
 export async function withWipedNodes(caller: Caller, cluster: ClusterFacts): Promise<ClusterFacts> {
     const { run, inputs } = caller;
     const { clusterId } = cluster.helperController;
-    const results = resultsByRun.get(run) ?? new Map<string, Promise<boolean>>();
+    const results = resultsByRun.get(run) ?? new Map<string, Promise<WipedNode | undefined>>();
     resultsByRun.set(run, results);
     const down = listKeptDownNodes(cluster, inputs.owner, run.departures(clusterId));
-    const areWiped = await Promise.all(
+    const findings = await Promise.all(
         down.map((node) => {
             const stored = findStoredOutputs(run, clusterId, node);
             // Once Pulumi has shown the node's own credentials, they get a try too.
             const key = [clusterId, node.owner, node.memberId, stored !== undefined].join();
-            const result = results.get(key) ?? isWiped(caller, clusterId, node, stored);
+            const result = results.get(key) ?? probeDownNode(caller, clusterId, node, stored);
             results.set(key, result);
             return result;
         }),
     );
-    const wipedNodes = down.filter((_, index) => areWiped[index]);
+    const wipedNodes = findings.filter((node) => node !== undefined);
     return wipedNodes.length === 0 ? cluster : { ...cluster, wipedNodes };
 }
 
@@ -61,19 +63,24 @@ export function findStoredOutputs({ outputs }: Run, clusterId: string, node: Rec
         : outputs.findMember(clusterId, memberId);
 }
 
-async function isWiped(
+/** Undefined unless the node is wiped. */
+async function probeDownNode(
     { run, inputs: own }: Caller,
     clusterId: string,
-    { host, peerAddress = host }: RecordedNode,
+    node: RecordedNode,
     stored: NodeOutputs | undefined,
-): Promise<boolean> {
+): Promise<WipedNode | undefined> {
+    const { host, peerAddress = host } = node;
     const inputs = stored === undefined ? siblingInputs(run, own, clusterId, { host }) : run.storedInputs(stored);
     // A program that pins host keys gets no unverified connection.
     const lacksPin = own.connection.hostKey !== undefined && inputs.connection.hostKey === undefined;
     const needsKey = lacksPin || risksLeakingCredentials(inputs);
-    if (needsKey && stored === undefined) return false;
-    // A reinstalled machine has a new host key.
-    const target = openTarget({ inputs, state: needsKey ? { hostKey: stored?.hostKey } : {} });
-    const facts = await probeErasedHost(run, target, inputs);
-    return facts !== undefined && isErasedHostAt([peerAddress], facts);
+    if (needsKey && stored === undefined) return undefined;
+    const target = openTarget({ inputs, state: { hostKey: needsKey ? stored?.hostKey : pinnedKeyAt(run, host) } });
+    const failures: MkeError[] = [];
+    const facts = await probeErasedHost(run, target, inputs, (error) => failures.push(error));
+    // A reinstalled machine has a new host key, which shows without a login.
+    if (!needsKey && inputs.connection.hostKey === undefined && isFailure(failures[0], "host-key"))
+        return { ...node, hasNewHostKey: true };
+    return facts !== undefined && isErasedHostAt([peerAddress], facts) ? node : undefined;
 }

@@ -15,6 +15,7 @@ import { type EndedOutage, restoreIfFailing } from "../../pipelines/end-outage";
 import type { Run } from "../../run/run";
 import type { InstallContext } from "../../stages/operation";
 import { inputsFromOutputs } from "../../state/outputs";
+import { pinnedKeyAt } from "./host-keys";
 import { openOtherHost } from "./other-hosts";
 import { type ManagedNode, type Session, clusterPinsOf, listHelperCandidates } from "./session";
 
@@ -82,7 +83,7 @@ async function openController(
     const stored = run.outputs.controllers.listInCluster(clusterId).find(({ outs }) => outs.host === host)?.outs;
     const inputs = { ...(stored ? inputsFromOutputs(stored) : own), role: "controller", host, connection } as const;
     const context = await openOtherHost(
-        { inputs, state: stored ?? (host === own.host ? ownState : {}) },
+        { inputs, state: stored ?? (host === own.host ? ownState : { hostKey: pinnedKeyAt(run, host) }) },
         { clusterId },
     );
     const marker = ownershipMarkerOf(context.hostFacts);

@@ -88,7 +88,7 @@ async function findPendingUpgrade(
     const inputs = inputsOfDependent(dependent, session.inputs);
     if ("skipped" in inputs) return inputs;
     if (upgradeTarget(inputs) === undefined) return undefined;
-    const machine = await tryConnectAndProbe(inputs);
+    const machine = await tryConnectAndProbe(session.run, inputs);
     if ("skipped" in machine) return machine;
     const pending = planUpgradePreparation(
         machine.hostFacts,

@@ -194,7 +194,9 @@ describe("connection.openSsh.client with a real sshd", () => {
             assert.equal(await logIn(STRICT, {}, fingerprint("ed25519")), fingerprint("ed25519"));
         });
 
-        it("does not override the pin, which is checked for each key type before any login", async () => {
+        it("confirms a key that differs from the pin, unless it has expired: then no key type gets a login", async () => {
+            assert.equal(await logIn([], {}, OTHER_FINGERPRINT), fingerprint("ecdsa"));
+            certifyHost(EXPIRED);
             const { logins } = sshd;
             const message = /the pinned key is SHA256:A+,\s+the host presented ecdsa\S+ \S+, ssh-ed25519 \S+, ssh-rsa /;
             await assert.rejects(logIn(STRICT, {}, OTHER_FINGERPRINT), { name: "HostKeyError", message });
@@ -217,6 +219,15 @@ describe("connection.openSsh.client with a real sshd", () => {
     describe("the known hosts", () => {
         const entry = (name: string): string => `[127.0.0.1]:${sshd.port} ${publicKey(name)}`;
         const MISMATCH = { name: "HostKeyError" };
+
+        it("confirm a key that differs from the pin, which gets no login otherwise", async () => {
+            const logInPinned = () => logIn(["StrictHostKeyChecking no"], {}, OTHER_FINGERPRINT);
+            const { logins } = sshd;
+            await assert.rejects(logInPinned(), { ...MISMATCH, message: /the pinned key is/ });
+            assert.equal(sshd.logins, logins);
+            config.file("known hosts", entry("ed25519"));
+            assert.equal(await logInPinned(), fingerprint("ed25519"));
+        });
 
         it("need no entry unless checking is strict, and get none", async () => {
             await logIn(["StrictHostKeyChecking accept-new"]);

@@ -202,9 +202,16 @@ describe("connection.openSsh with a real sshd", () => {
             await assert.rejects(logIn(["HostKeyAlias stable"]), mismatch);
         });
 
-        it("does not override the key pinned in state", async () => {
+        it("confirms a key that differs from the one pinned in state, which gets no login otherwise", async () => {
+            const logInPinned = () => logIn(["StrictHostKeyChecking no"], {}, `SHA256:${"a".repeat(43)}`);
+            const refusal = { name: "HostKeyError", message: /the pinned key is/ };
+            const { logins } = sshd;
+            await assert.rejects(logInPinned(), refusal);
+            record(otherKey());
+            await assert.rejects(logInPinned(), refusal);
+            assert.equal(sshd.logins, logins);
             record(sshd.hostKey("ed25519"));
-            await assert.rejects(logIn([], {}, `SHA256:${"a".repeat(43)}`), { name: "HostKeyError" });
+            assert.equal(await logInPinned(), usualKey());
         });
 
         it("rejects a revoked key", async () => {

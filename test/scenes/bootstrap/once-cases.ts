@@ -24,7 +24,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         title: "rebuilds a wiped first host into the same cluster @long",
         async play(site) {
             await site.up(THREE);
-            site.sim.getHost("c1").replaceWithBlankMachine();
+            site.sim.getHost("c1").replaceWithBlankMachine({ keepsHostKey: true });
             await site.refresh();
             await site.up(THREE);
             site.assertCluster(THREE);

@@ -23,7 +23,7 @@ describeEngine("the README's program for an existing cluster", (start) => {
         await engine.up(asProgram(source, {}));
 
         engine.output.length = 0;
-        sim.getHost("c2").replaceWithBlankMachine();
+        sim.getHost("c2").replaceWithBlankMachine({ keepsHostKey: true });
         await engine.refresh();
         await engine.up(asProgram(source, {}));
         assertTranscript("pulumi refresh", engine.output.splice(0));

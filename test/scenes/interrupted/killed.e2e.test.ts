@@ -135,7 +135,7 @@ describeKills("a rebuild whose CLI is killed", (start) => {
         for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         const nodes = program(["c2", "c3"]);
         await engine.up(nodes);
-        sim.getHost("c3").replaceWithBlankMachine();
+        sim.getHost("c3").replaceWithBlankMachine({ keepsHostKey: true });
         await engine.refresh();
         await killed(scene, "cli", aMemberIsGone, () => engine.up(nodes));
         assertUnlocked(sim);

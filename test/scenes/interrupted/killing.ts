@@ -63,7 +63,7 @@ export function rebuilding(node: string, settled: readonly string[]): Operation 
         node,
         prepare: async (world) => {
             const made = await world.create(node);
-            world.sim.getHost(node).replaceWithBlankMachine();
+            world.sim.getHost(node).replaceWithBlankMachine({ keepsHostKey: true });
             await world.settle();
             return { id: made.id, outs: await world.refresh(node, made) };
         },

@@ -89,7 +89,7 @@ describe("an address that leads to another machine while an operation runs", fun
         world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const { id, outs } = await world.create("w1");
-        sim.getHost("w1").replaceWithBlankMachine();
+        sim.getHost("w1").replaceWithBlankMachine({ keepsHostKey: true });
         await world.settle();
         const began = sim.events.length;
         const { status } = await world.update("w1", id, await world.refresh("w1", { id, outs }));

@@ -45,7 +45,9 @@ describe("while somebody else works on a cluster", function () {
         },
         "a rebuild": async (name) => {
             const made = await world.create(name, quick(name));
-            world.sim.world.runAtomically(() => world.sim.getHost(name).replaceWithBlankMachine());
+            world.sim.world.runAtomically(() =>
+                world.sim.getHost(name).replaceWithBlankMachine({ keepsHostKey: true }),
+            );
             await world.settle();
             const outs = await world.refresh(name, made);
             assert.match(String(outs["state"]), /^rebuild/);

@@ -25,7 +25,7 @@ describe("a node that was lost behind our back", function () {
         const cluster = { ...(world.inputs("c3")["cluster"] as object), minControllers: 3 };
         const made = await world.create("c3", { cluster });
         const before = idOf("c3");
-        world.sim.getHost("c3").replaceWithBlankMachine();
+        world.sim.getHost("c3").replaceWithBlankMachine({ keepsHostKey: true });
         await world.settle();
         const outs = await world.refresh("c3", made);
         assert.deepEqual(outs["drift"], [OTHER_MACHINE]);
@@ -55,7 +55,7 @@ describe("a node that was lost behind our back", function () {
         ] as const) {
             const made = await world.create(name);
             const host = world.sim.getHost(name);
-            host.replaceWithBlankMachine();
+            host.replaceWithBlankMachine({ keepsHostKey: true });
             host.hostName = later;
             await world.settle();
             const outs = await world.refresh(name, made);
@@ -76,7 +76,7 @@ describe("a node that was lost behind our back", function () {
         const both = [first, { name: "w2", host: sim.addHost("w2", { address }), later: "w1" }];
         const made = await Promise.all(both.map(({ name }) => world.create(name)));
         for (const { host, later } of both) {
-            host.replaceWithBlankMachine();
+            host.replaceWithBlankMachine({ keepsHostKey: true });
             host.hostName = later;
         }
         await world.settle();
@@ -137,7 +137,7 @@ describe("a node that was lost behind our back", function () {
             await start("w1");
             const made = await world.create("w1");
             const host = world.sim.getHost("w1");
-            host.replaceWithBlankMachine();
+            host.replaceWithBlankMachine({ keepsHostKey: true });
             await world.settle();
             const outs = await world.refresh("w1", made);
             world.sim.onEvent(({ detail }) => {
@@ -210,7 +210,8 @@ describe("a node that was lost behind our back", function () {
                 /set `connection\.hostKey` of this resource/,
             );
             assert.deepEqual(writes(), before);
-            const found = await world.update("c3", made.id, outs);
+            const renewed = { connection: { ...pinned.connection, hostKey: keyOf("c3") } };
+            const found = await world.update("c3", made.id, outs, renewed);
             assert.equal(found["status"], "ready");
         });
 
@@ -232,7 +233,7 @@ describe("a node that was lost behind our back", function () {
             await start("c2", "c3", "w1");
             const made = await world.create("w1");
             const host = world.sim.getHost("w1");
-            host.replaceWithBlankMachine();
+            host.replaceWithBlankMachine({ keepsHostKey: true });
             host.files.write("/usr/local/bin/k0s", "#!k0s", 0o755);
             host.units.install("k0sworker", ["/usr/local/bin/k0s", "worker"]);
             await world.settle();

@@ -7,7 +7,7 @@ describeScenes("the live preview of a rebuild", __filename, [
         start: { cp: "c1", role: "controller", pools: { pool: "w1" } },
         async play(scene) {
             scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
-            scene.sim.getHost("w1").replaceWithBlankMachine();
+            scene.sim.getHost("w1").replaceWithBlankMachine({ keepsHostKey: true });
             await scene.wait(120);
             await scene.refresh();
             assert.equal(await scene.preview(), "");

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import { confirmingNewMachines } from "../../world/support/new-machines";
 
 /** A fingerprint of no host here. */
 const OLD_KEY = "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
@@ -20,7 +21,7 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         assert.deepEqual((await engine.up(nodes)).changes, { same: 3 });
         assert.deepEqual(writesIn(sim, began), []);
         assert.equal(memberId(scene), dead);
-        await engine.up(nodes, { refresh: true });
+        await confirmingNewMachines([sim.getHost("c3")], () => engine.up(nodes, { refresh: true }));
         assert.match(engine.output.join(""), new RegExp(`c3: will be updated: rebuild: ${OTHER_MACHINE}`));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
         assert.notEqual(memberId(scene), dead);
@@ -46,7 +47,7 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         const began = sim.events.length;
         await assert.rejects(engine.up(program(["c3"], [], pinned)), /connection\.hostKey/);
         assert.deepEqual(writesIn(sim, began), []);
-        await engine.up(program(["c3"]), { refresh: true });
+        await confirmingNewMachines([sim.getHost("c3")], () => engine.up(program(["c3"]), { refresh: true }));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
         assert.equal(sim.getHost("c3").units.installed?.active, "active");
     });

@@ -10,6 +10,7 @@ import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bo
 import { DROP_IN, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { KEY_CASES } from "./key-cases";
 import type { Recovery, RestoreCase } from "./recovery";
+import { confirmingNewMachines } from "../../world/support/new-machines";
 
 const THREE = ["c1", "c2", "c3"];
 const VOLUME = "/srv/volume/file";
@@ -233,8 +234,13 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             for (const name of hosts) site.sim.getHost(name).replaceWithBlankMachine();
             await site.wait();
             assert.equal(await recovery.restore({ hosts, on: "c1", gone: ["w1"] }), "");
-            await site.refresh();
-            await site.up(["c1", "c2"], program);
+            await confirmingNewMachines(
+                hosts.map((name) => site.sim.getHost(name)),
+                async () => {
+                    await site.refresh();
+                    await site.up(["c1", "c2"], program);
+                },
+            );
             assert.deepEqual(differences(site.sim, hosts), []);
         },
     },

@@ -23,7 +23,7 @@ async function loseEncryptedCluster(site: BootstrapFixture, recovery: Recovery):
     sim.cluster.store.create(RESOURCES.secrets, { metadata: { namespace: "default", name: "password" } });
     await site.up(["c1", "c2"], withKeys("old"));
     recovery.fetchBackup();
-    for (const name of REINSTALLED.hosts) sim.getHost(name).replaceWithBlankMachine();
+    for (const name of REINSTALLED.hosts) sim.getHost(name).replaceWithBlankMachine({ keepsHostKey: true });
     await site.wait();
 }
 

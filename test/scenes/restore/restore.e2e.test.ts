@@ -9,6 +9,7 @@ import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
 import { differences } from "../../world/engine/convergence";
 import { describeEngine, type EndToEndScene, writesOn } from "../e2e/scene";
+import { confirmingNewMachines } from "../../world/support/new-machines";
 
 const OLD = ["c1", "c2", "c3"];
 const WORKERS = ["w1", "w2"];
@@ -67,7 +68,8 @@ describeEngine(
             const { code, stderr } = await pulumiMke(["restore", "-", ...args, ...flags], stack);
             assert.equal(code, 0, stderr);
 
-            await engine.up(program(scene, controllers), { refresh: true });
+            const reinstalled = controllers.filter((name) => OLD.includes(name)).map((name) => sim.getHost(name));
+            await confirmingNewMachines(reinstalled, () => engine.up(program(scene, controllers), { refresh: true }));
             assert.deepEqual(differences(sim, [...controllers, ...WORKERS]), []);
             assert.deepEqual(sim.cluster.store.list(RESOURCES.leases, "kube-system"), []);
             assert.equal(sim.getHost(on).files.text(BUNDLE), "images");

@@ -66,7 +66,9 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
         start,
         async play(fleet) {
             addSystemPods(fleet.sim);
-            Object.assign(fleet.sim.getHost("w1"), { cniError: "no such module" }).replaceWithBlankMachine();
+            Object.assign(fleet.sim.getHost("w1"), { cniError: "no such module" }).replaceWithBlankMachine({
+                keepsHostKey: true,
+            });
             await fleet.wait();
             await fleet.stack.refresh();
             for (const run of ["first", "second"]) assert.match(await fleet.tryUp(), /gets no address/, run);

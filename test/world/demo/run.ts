@@ -26,7 +26,7 @@ async function refuseDataLoss(cluster: DemoCluster, engine: Engine): Promise<voi
 async function repairDrift(cluster: DemoCluster, engine: Engine): Promise<void> {
     printStep("3. pulumi refresh, after c3 was wiped outside Pulumi: the drift is reported");
     const { memberId } = await engine.outputsOf("controller-3");
-    cluster.sim.getHost("c3").replaceWithBlankMachine();
+    cluster.sim.getHost("c3").replaceWithBlankMachine({ keepsHostKey: true });
     await engine.refresh();
     const drift = (await engine.outputsOf("controller-3"))["drift"] as string[];
     assert.notDeepEqual(drift, []);

@@ -28,7 +28,7 @@ export const AUTOPILOT_PLANS: Resource = {
 /** Removes the host's node, and joins a new machine with the same name and address. */
 export function replaceWithForeignNode(host: SimHost, sim: Simulation): ForeignNode {
     removeNode(host, sim);
-    host.replaceWithBlankMachine();
+    host.replaceWithBlankMachine({ keepsHostKey: true });
     sim.addJoinedNode(host.name, roleOf(host));
     return { isInCluster: true, memberId: memberAt(host, sim)?.id };
 }
@@ -51,7 +51,7 @@ export function joinManually(host: SimHost, sim: Simulation): ForeignNode {
 
 /** Wipes the host and joins it to another cluster as a worker. */
 export function moveToOtherCluster(host: SimHost, sim: Simulation): ForeignNode {
-    host.replaceWithBlankMachine();
+    host.replaceWithBlankMachine({ keepsHostKey: true });
     startEstablishedNode(host, "worker", otherCluster(host, sim), {});
     return { isInCluster: false, memberId: undefined };
 }

@@ -8,6 +8,7 @@ import { jsonPath, kubectl, readClusterId } from "./inspect";
 import { describeOnBlankLab, k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { bootMachine, c1, c2, c3, destroyMachine, runOn, w1, w2 } from "./machines";
 import { MIN_AVAILABLE, replicasDuring, startPods } from "./pods";
+import { confirmingNewMachines } from "../support/new-machines";
 
 /** There are two workers, because an upgrade drains a worker only if another worker can take its pods. */
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true };
@@ -59,7 +60,9 @@ describeOnBlankLab("the lifecycle of a cluster, with one Pulumi command per step
     it("rebuilds the wiped first controller into the same cluster", async () => {
         await destroyMachine(c1);
         await bootMachine(c1);
-        const observed = await monitorCluster(c2, LAYOUT.controllers, () => up({ refresh: true }));
+        const observed = await monitorCluster(c2, LAYOUT.controllers, () =>
+            confirmingNewMachines([c1], () => up({ refresh: true })),
+        );
         assertVotersInOneCluster(observed, [3, 2, 3]);
         assert.equal(await readClusterId(c1), firstClusterId);
         await assertCluster(LAYOUT);

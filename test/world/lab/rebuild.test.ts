@@ -6,6 +6,7 @@ import { assertVotersInOneCluster, monitorCluster, type Observations } from "./e
 import { memberIdOf } from "./inspect";
 import { describeOnLab, type DesiredNodes, type Lab } from "./lab";
 import { bootMachine, c1, c2, c3, destroyMachine, hostKeyOf, type Machine } from "./machines";
+import { confirmingNewMachines } from "../support/new-machines";
 
 const NODES = { controllers: [c2, c3] };
 const REBUILD_PLANNED = /c3: will be updated: rebuild: the host's machine ID differs from the one in state/;
@@ -13,15 +14,20 @@ const REBUILD_PLANNED = /c3: will be updated: rebuild: the host's machine ID dif
 describeOnLab("a new machine at the address of an existing controller", (lab) => {
     before("joins two controllers", () => lab().up(NODES));
 
-    it("changes nothing without a refresh, and rebuilds the controller after a refresh", async () => {
+    it("changes nothing without a refresh, and rebuilds the controller after a refresh that confirms the new machine", async () => {
         const oldMemberId = await memberIdOf(c3, c1);
         await replaceMachine(lab(), c3);
         const before = await clusterSnapshot(c1, [c1, c2, c3]);
         const withoutRefresh = await monitorAll(() => lab().up(NODES));
         assert.deepEqual(await clusterSnapshot(c1, [c1, c2, c3]), before);
 
+        assert.match(await lab().failingUp(NODES, { refresh: true }), /different SSH host key/);
+        assert.deepEqual(await clusterSnapshot(c1, [c1, c2, c3]), before);
+
         const outputStart = lab().output.length;
-        const withRefresh = await monitorAll(() => lab().up(NODES, { refresh: true }));
+        const withRefresh = await monitorAll(() =>
+            confirmingNewMachines([c3], () => lab().up(NODES, { refresh: true })),
+        );
         assert.match(lab().output.slice(outputStart), REBUILD_PLANNED);
         assert.deepEqual(withRefresh.voters, [3, 2, 3]);
         assert.equal(new Set([...withoutRefresh.clusterIds, ...withRefresh.clusterIds]).size, 1);

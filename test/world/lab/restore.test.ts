@@ -11,6 +11,7 @@ import { clusterProgram, type Layout } from "./from-blank";
 import { kubectl, listEtcdMembers, peerUrlOf, readClusterId, readyNodes } from "./inspect";
 import { describeOnBlankLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, runOn, w1 } from "./machines";
+import { confirmingNewMachines } from "../support/new-machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
 /** Lists the etcd databases that a restore has preserved from the old controller on this machine. */
@@ -90,7 +91,7 @@ describeOnBlankLab("restoring an archive of `k0s backup` while a controller surv
 
     it("adds a controller with one up --refresh after the restore", async () => {
         await bootMachine(c2);
-        await up([c1, c2]);
+        await confirmingNewMachines([c2], () => up([c1, c2]));
     });
 
     it("fences the survivor when it restores on a new machine", async () => {

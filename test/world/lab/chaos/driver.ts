@@ -11,6 +11,7 @@ import { Checker } from "./checker";
 import type { Clock } from "./clock";
 import { FaultInjector } from "./faults";
 import { CONTROLLERS, type Fault, INITIAL_PROGRAM, type Program, type Step, WORKERS } from "./plan";
+import { confirmingNewMachines } from "../../support/new-machines";
 
 /**
  * A Pulumi command that takes longer is killed, and counts as a violation. The limit allows for machines that share two
@@ -34,6 +35,8 @@ export class ChaosDriver {
      * even if the plan has dropped them, because Pulumi can delete only what is in its state.
      */
     private unrecorded: Program = new Map();
+    /** The machines whose new SSH host keys the state may not have yet. */
+    private readonly reinstalled = new Set<Machine>();
 
     constructor(
         private readonly lab: Lab,
@@ -86,8 +89,11 @@ export class ChaosDriver {
         const earlierErrorCount = this.errors.length;
         const finishInjection = this.scheduleFault(fault);
         const result = await this.runWithTimeout(() =>
-            command === "refresh" ? engine.refresh() : engine.up(this.programOf(program), upOptions),
+            confirmingNewMachines<unknown>([...this.reinstalled], () =>
+                command === "refresh" ? engine.refresh() : engine.up(this.programOf(program), upOptions),
+            ),
         );
+        if (command === "up" && upOptions.refresh === true && result === "done") this.reinstalled.clear();
         const wasInjected = await finishInjection();
         const wasKilled = result !== "done" && wasInjected && / (is|are) killed$/.test(fault?.kind ?? "");
         if (wasKilled || result === "timed out") {
@@ -161,6 +167,7 @@ export class ChaosDriver {
         if (this.faults.activeTargets.includes(machine.name) || !(await this.checker.canErase(machine))) return false;
         await destroyMachine(machine);
         await bootMachine(machine);
+        this.reinstalled.add(machine);
         return true;
     }
 

@@ -223,8 +223,8 @@ export class SimHost {
         this.recordAndRun("k0s killed", () => this.units.installed?.crash("killed"));
     }
 
-    /** Replaces the machine. The address and name stay the same; the machine ID and host key change, and the disk is empty. */
-    replaceWithBlankMachine(): void {
+    /** Replaces the machine. The address and name stay the same; the machine ID and host key change, and the disk is empty. An image may include the key. */
+    replaceWithBlankMachine({ keepsHostKey = false } = {}): void {
         this.recordAndRun("replaced by a blank machine", () => {
             this.units.powerOff();
             this.world.disconnect(this);
@@ -232,7 +232,7 @@ export class SimHost {
             this.units = new ServiceManager(this);
             this.bootIds = [];
             this.machineId = this.world.random.hex(32);
-            this.hostKey = newSshKey();
+            if (!keepsHostKey) this.hostKey = newSshKey();
             this.kubeletName = undefined;
             this.bridgeAddresses = [];
             this.routes = [];

@@ -130,7 +130,7 @@ export function repairMachines(sim: Simulation, log: FaultLog): void {
     undoSwap(sim, log);
     for (const host of log.foreignNodes.keys()) replaceWithBlank(host, sim, log);
     for (const host of [...log.standaloneHosts, ...log.erasedHosts])
-        if (!hasLiveMember(host, sim)) host.replaceWithBlankMachine();
+        if (!hasLiveMember(host, sim)) host.replaceWithBlankMachine({ keepsHostKey: true });
     log.standaloneHosts.clear();
     log.erasedHosts.clear();
     for (const host of sim.hosts) {
@@ -158,7 +158,7 @@ function ownerToken(host: SimHost): string | undefined {
 
 function replaceWithBlank(host: SimHost, sim: Simulation, { foreignNodes }: FaultLog): void {
     if (foreignNodes.get(host)?.isInCluster === true) removeNode(host, sim);
-    host.replaceWithBlankMachine();
+    host.replaceWithBlankMachine({ keepsHostKey: true });
     foreignNodes.delete(host);
 }
 

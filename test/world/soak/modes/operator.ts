@@ -295,7 +295,8 @@ class SimulatedUser {
         for (const [name, repair] of this.repairs) {
             const host = scene.sim.getHost(name);
             // A machine that was declared dead and removed must not return with its disk.
-            if (declaredDead.includes(host.address) && !scene.node(name)) host.replaceWithBlankMachine();
+            if (declaredDead.includes(host.address) && !scene.node(name))
+                host.replaceWithBlankMachine({ keepsHostKey: true });
             else repair();
         }
         this.trial.note("every cause is removed");

@@ -17,6 +17,7 @@ import { temporaryFolder } from "../../support/server-process";
 import { type Mode, runTrial, type Trial } from "../driver";
 import { Membership } from "../invariants/membership";
 import { recoveryViolations } from "../invariants/recovery";
+import { confirmingNewMachines } from "../../support/new-machines";
 
 const OLD_HOSTS = ["c1", "c2", "c3"];
 const NEW_HOSTS = ["c4", "c5", "c6"];
@@ -82,8 +83,10 @@ async function scenario(trial: Trial, backupPath: string): Promise<void> {
     }
     checker.requireSuccess(await restore(trial, request));
     await fixture.wait();
-    checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
-    checker.requireSuccess(await trial.runCommand(`up of ${hosts.join(" ")}`, () => fixture.run(hosts, PROGRAM)));
+    await confirmingNewMachines(isReused ? dead.map((name) => sim.getHost(name)) : [], async () => {
+        checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
+        checker.requireSuccess(await trial.runCommand(`up of ${hosts.join(" ")}`, () => fixture.run(hosts, PROGRAM)));
+    });
     checker.report(...recoveryViolations(sim, [...hosts, ...PROGRAM.workers]));
     for (const name of PROGRAM.workers)
         checker.require(sim.getHost(name).files.text(VOLUME_FILE) === name, `the volume on ${name} was lost`);
