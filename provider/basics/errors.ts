@@ -133,10 +133,6 @@ export abstract class MkeError extends Error {
         this.name = new.target.name;
     }
 
-    get retryable(): boolean {
-        return isFailure(this, MAY_PASS, "lock");
-    }
-
     get topic(): Topic | undefined {
         return this.details.topic;
     }
@@ -207,20 +203,15 @@ export class OtherMachineError extends MkeError {
 export type ConnectionDetails = ErrorDetails & {
     readonly kind?: (typeof NO_CONNECTION)[number];
     readonly retryable?: false;
-    readonly refused?: boolean;
 };
 
 /** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
     readonly kind: (typeof NO_CONNECTION)[number];
 
-    constructor({ kind = "no-response", retryable, refused, ...details }: ConnectionDetails) {
+    constructor({ kind = "no-response", retryable, ...details }: ConnectionDetails) {
         super(details);
-        this.kind = retryable === false ? "no-access" : refused === true ? "port-closed" : kind;
-    }
-
-    get refused(): boolean {
-        return this.kind === "port-closed";
+        this.kind = retryable === false ? "no-access" : kind;
     }
 }
 

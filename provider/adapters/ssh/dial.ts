@@ -12,10 +12,13 @@ import { type Deadline, timerDelay } from "../../basics/deadline";
 import {
     ConnectionError,
     HostKeyError,
+    isFailure,
+    MAY_PASS,
     messageOf,
     MkeError,
     type OtherMachineError,
     quoteOf,
+    UNREACHABLE,
 } from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
 import { SSH_KEEPALIVE } from "../../model/options/ssh-settings";
@@ -69,7 +72,7 @@ export interface DialTarget {
  * Retries until it connects, exceeds the input `connection.dialErrorLimit` or reaches the deadline. Throws
  * ConnectionError, HostKeyError, OtherMachineError or InputError.
  *
- * Wrong credentials, a wrong host key and other non-retryable errors fail immediately, with one exception. On a new
+ * Wrong credentials, a wrong host key and other lasting errors fail immediately, with one exception. On a new
  * machine, sshd can reject a login because cloud-init has not installed the authorized key yet. Such a rejection is a
  * `LateKeyError`. It is reported to `onLateKey` and retried, provided that `dialErrorLimit` is negative (unlimited).
  * `onLateKey` returns the number of rejections so far, including those of earlier calls.
@@ -95,7 +98,7 @@ export async function dial(
             if (error instanceof LateKeyError && sshSettings.dialErrorLimit < 0) {
                 rejection = error;
                 pause = pauseAfterRejection(onLateKey(error), deadline.remaining) ?? Infinity;
-            } else if (!error.retryable) throw error;
+            } else if (!isFailure(error, MAY_PASS)) throw error;
             const limitReached = sshSettings.dialErrorLimit >= 0 && failures > sshSettings.dialErrorLimit;
             if (limitReached || deadline.remaining <= pause) {
                 const input = limitReached ? "connection.dialErrorLimit" : deadline.input;
@@ -226,7 +229,7 @@ class DialAttempt {
                 onFailure(
                     error instanceof MkeError
                         ? error
-                        : diagnoser.connectionError(messageOf(error), { retryable: false }),
+                        : diagnoser.connectionError(messageOf(error), { kind: "no-access" }),
                 );
             }
         });
@@ -329,11 +332,10 @@ function hostKeyMismatchError(
 function retriesExhaustedError(error: MkeError, attempts: number, limit: DialLimit): MkeError {
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;
-    const refused = error instanceof ConnectionError && error.refused;
     return new ConnectionError({
         ...details,
         what,
         ...(details.advice === undefined && unreachableAdvice(limit)),
-        refused,
+        kind: isFailure(error, UNREACHABLE) ? error.kind : "no-response",
     });
 }

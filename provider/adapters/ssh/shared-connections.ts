@@ -9,7 +9,7 @@
  * In this file, a "session" is an established SSH connection, and a "dial" is an attempt to establish a session.
  */
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
-import { ConnectionError, isFailure, MkeError, NO_CONNECTION, recover } from "../../basics/errors";
+import { ConnectionError, isFailure, MAY_PASS, NO_CONNECTION, recover } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
@@ -79,8 +79,8 @@ export class SharedConnections {
                 return await awaitWithDeadline(deadline, pendingDial, () => this.timeoutError(deadline));
             } catch (error) {
                 // Another caller's dial may have had a shorter deadline, so retry if this caller has time left.
-                const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
-                if (isOwnAttempt || !retryable || deadline.expired) throw error;
+                const mayPass = error instanceof LateKeyError || isFailure(error, MAY_PASS);
+                if (isOwnAttempt || !mayPass || deadline.expired) throw error;
             }
         }
     }
