@@ -92,8 +92,10 @@ export const NO_CONNECTION = [...UNREACHABLE, ...NO_ACCESS, "host-key"] as const
 export const UNOBSERVED = [...NO_CONNECTION, "timeout"] as const;
 export const API_UNAVAILABLE = ["api-busy", "api-broken"] as const;
 export const API_ERROR = [...API_UNAVAILABLE, "api-rejected"] as const;
+/** The route to a host or to the cluster has failed, and may work again in a moment. */
+export const OUTAGE = [...UNREACHABLE, ...API_UNAVAILABLE] as const;
 /** Repeating the call may succeed without any intervention. */
-export const MAY_PASS = [...UNREACHABLE, ...API_UNAVAILABLE, "timeout"] as const;
+export const MAY_PASS = [...OUTAGE, "timeout"] as const;
 /** A check that fails like this has reached no verdict. */
 export const INCONCLUSIVE = [...MAY_PASS, "no-access", "host-key", "lock", "cancelled", "engine-gone"] as const;
 export const REFUSAL = ["refused", "host-changed", "cancelled"] as const;

@@ -164,7 +164,7 @@ function searchFailedError(request: HelperRequest, { skipped, targetState, stack
  * separate questions:
  * - Can the host be ruled out as another member of the cluster? Yes with `hasNoCluster`, which covers the target itself
  *   and a host without a controller service (`isBlank`). Also yes with `neverJoined`: its etcd never had data.
- * - What failed? SSH (`isUnreachable`), k0s (`isK0sUnresponsive`), or an inspection that took too long (`hasTimedOut`).
+ * - What failed? SSH (`hasNoSession`), k0s (`isK0sUnresponsive`), or an inspection that took too long (`hasTimedOut`).
  * - How does the final error describe the host's outage? That is `condition`, such as "stopped" or "lost".
  */
 interface HelperSearch {
@@ -212,11 +212,10 @@ async function discoverViaTarget(
     try {
         return (await request.discoverControllers?.(deadline, onProbed)) ?? [];
     } catch (error) {
-        const isUnreachable = isFailure(error, UNREACHABLE);
-        if (!isUnreachable) throw error;
+        if (!isFailure(error, UNREACHABLE)) throw error;
         const shouldReportLater = possibleMembers(search).length > 0 || error instanceof LostHostError;
         if (!shouldReportLater) throw error;
-        search.targetState = { ...toSkippedCandidate(target, error), isUnreachable };
+        search.targetState = { ...toSkippedCandidate(target, error), hasNoSession: true };
         return [];
     }
 }
@@ -260,10 +259,9 @@ async function connectViaTargetIfAlone(
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
     const otherControllers = possibleMembers(search);
-    if (request.targetAsHelper === undefined || search.targetState?.isUnreachable === true) return undefined;
+    if (request.targetAsHelper === undefined || search.targetState?.hasNoSession === true) return undefined;
     const areOthersDown = otherControllers.every(
-        ({ isUnreachable, isK0sUnresponsive, hasOtherHostKey }) =>
-            isUnreachable || isK0sUnresponsive || hasOtherHostKey,
+        ({ hasNoSession, isK0sUnresponsive, hasOtherHostKey }) => hasNoSession || isK0sUnresponsive || hasOtherHostKey,
     );
     // If another controller's k0s responds, the target may not be the only controller.
     if (!areOthersDown) return undefined;
@@ -315,7 +313,7 @@ function throwIfOnlyControllerUnusable(host: string, error: unknown, deadline: D
     if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
 }
 
-/** True if SSH works, but the controller cannot be queried. An `AwayError` means that SSH is unreachable. */
+/** True if SSH works, but the controller cannot be queried. An `AwayError` means that there is no SSH session. */
 function isReachableButDown(error: unknown): boolean {
     if (error instanceof AwayError || error instanceof UnsupportedStorageError) return false;
     return isFailure(error) || error instanceof UnusableHelper;

@@ -94,8 +94,8 @@ export interface SkippedCandidate extends ControllerState {
     readonly isBlank?: boolean;
     /** The host began to join, but stopped before its etcd had any data. Does not imply `hasNoCluster`. */
     readonly neverJoined?: boolean;
-    /** SSH is unreachable. */
-    readonly isUnreachable?: boolean;
+    /** The host is unreachable, or denies access. */
+    readonly hasNoSession?: boolean;
     /** Its SSH server has rejected every credential. */
     readonly isLoginRejected?: boolean;
     /** It has got no login, because its SSH host key is not the expected one. */
@@ -129,11 +129,11 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
-        retryable: isFailure(error, MAY_PASS, "lock"),
+        retryable: isFailure(error, MAY_PASS),
         hasNoCluster: error instanceof NoEvidenceOfCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
-        isUnreachable: error instanceof AwayError,
+        hasNoSession: error instanceof AwayError,
         isLoginRejected: isFailure(error) && error.details.isLoginRejected === true,
         hasOtherHostKey: isFailure(error, "host-key"),
         isK0sUnresponsive,
@@ -324,7 +324,7 @@ function otherControllerAdvice(
     const changed = candidates.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
     const rotationAdvice = `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`;
     const isAboutCredentials = rejectAllLogins(candidates);
-    const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
+    const mayListLostHosts = mayBeLastController && candidates.some(({ hasNoSession }) => hasNoSession);
     return adviceText([
         changed.length > 0 ? changedHostKeysAdvice(changed) : undefined,
         isAboutCredentials ? [CREDENTIALS_ADVICE, rotationAdvice] : undefined,

@@ -17,9 +17,9 @@ import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { helperRemovedError } from "../../run/in-flight";
 import { throwIfStopped } from "./cancellation";
-import { type RoundOutcome, isConnectionLost } from "./retry-policy";
+import type { RoundOutcome } from "./retry-policy";
 import { connectViaOtherHelper, type Session } from "./session";
-import { isTransient } from "../../basics/errors";
+import { isFailure, isTransient, OUTAGE } from "../../basics/errors";
 
 /**
  * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
@@ -61,7 +61,7 @@ export function withSlot<T>(
             return await action(held);
         } catch (error) {
             // A lost connection is not recorded, because the operation may still succeed through another controller.
-            const mayResume = isConnectionLost(error) || (node.isRemoving === true && isTransient(error));
+            const mayResume = isFailure(error, OUTAGE) || (node.isRemoving === true && isTransient(error));
             if (!mayResume) run.failures.add(inputs, cluster.helperControllerFacts.clusterId);
             throw error;
         }

@@ -34,7 +34,6 @@ import { settleClusterEffects } from "./operation";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
 import { retryScopeOf } from "./retry-scope";
 import {
-    isConnectionLost,
     type RefusedOutcome,
     type RetryRequest,
     type RoundOutcome,
@@ -52,6 +51,7 @@ import {
     avoidUnfinishedHelper,
 } from "./unsuitable-helper";
 import { announceWipedRemovals } from "./wiped-nodes";
+import { isFailure, OUTAGE } from "../../basics/errors";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
@@ -119,7 +119,7 @@ async function runRoundAndCloseSession<T>(
         return await round(session);
     } catch (error) {
         // Otherwise a retry could be handed the recent inspection of the same helper.
-        if (isConnectionLost(error)) session.cluster.invalidateCache();
+        if (isFailure(error, OUTAGE)) session.cluster.invalidateCache();
         return avoidRejectingHelper(session, error) ?? toRetryOrThrow(error, node, session.isHelperRemoved());
     } finally {
         // Concurrent operations read these two fields, which are valid for one round only.

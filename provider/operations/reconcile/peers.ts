@@ -1,12 +1,11 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
-import { isFailure } from "../../basics/errors";
+import { isFailure, UNREACHABLE } from "../../basics/errors";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
 import { findDependentInputs, validDependentInputs } from "./dependents";
 import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
-import { isConnectionLost } from "./retry-policy";
 import { permits } from "../../model/rollout/impact";
 import { pinnedKeyAt } from "./host-keys";
 import { openMemberHost } from "./member-hosts";
@@ -59,7 +58,8 @@ export function peersOf(run: Run, operation: Operation): Peers {
             if (worker === undefined || risksLeakingCredentials(worker)) return false;
             const state = { hostKey: pinnedKeyAt(run, worker.host) };
             const outcome = await openOtherHost({ inputs: worker, state }, {}).catch((error: unknown) => error);
-            return isConnectionLost(outcome) || isFailure(outcome, "timeout");
+            // A command on an open connection to a dead host only times out.
+            return isFailure(outcome, UNREACHABLE, "timeout");
         },
     };
 }

@@ -103,7 +103,7 @@ export async function withWorkerApiServers(
         const state = run.outputs.findStoredWorker(clusterId, node);
         if (state === undefined || !(node.ready || hasHeartbeat(node, cluster))) return;
         const onFailure = (error: MkeError): void => {
-            if (!isFailure(error, MAY_PASS, "lock")) notAwaited.add(node.name);
+            if (!isFailure(error, MAY_PASS)) notAwaited.add(node.name);
         };
         const server = await queue.run(() =>
             bestEffort(readWorkerApiServer(run, state, deadline.within(WORKER_PROBE_LIMITS.perHostMs)), onFailure),

@@ -4,16 +4,7 @@
  * parallel, so the cluster can change during a round. For example, w1 is about to join through the helper c1 when the
  * same run removes c1. The operation on w1 then starts a new round through c2.
  */
-import {
-    API_UNAVAILABLE,
-    isFailure,
-    isTransient,
-    MAY_PASS,
-    type MkeError,
-    reasonOf,
-    RefusedError,
-    UNREACHABLE,
-} from "../../basics/errors";
+import { isFailure, isTransient, MAY_PASS, type MkeError, OUTAGE, reasonOf, RefusedError } from "../../basics/errors";
 import { OutageWait } from "../../basics/retry";
 import { type RetryScope } from "../../basics/retry-scope";
 import type { Refusal } from "../../decide/plans/refusal";
@@ -155,10 +146,6 @@ export function toRetryOrThrow(
     if (isFailure(error, "host-changed")) return { retryReason: "host-changed", error };
     if (isRemoving === true && isResumable !== true && isTransient(error)) return { retryReason: "outage", error };
     if (!isFailure(error, MAY_PASS)) throw error;
-    if (hasStartedChanges && !(isResumable === true && isConnectionLost(error))) throw error;
+    if (hasStartedChanges && !(isResumable === true && isFailure(error, OUTAGE))) throw error;
     return { retryReason: isHelperRemoved ? "helper-removed" : "helper-lost", error };
-}
-
-export function isConnectionLost(error: unknown): boolean {
-    return isFailure(error, UNREACHABLE, API_UNAVAILABLE);
 }
