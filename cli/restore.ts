@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { fitSummary, formatMessage } from "../provider/basics/message";
+import { formatMessage } from "../provider/basics/message";
 import { InputError, isFailure, messageOf, REFUSAL } from "../provider/basics/errors";
 import { formatCount, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
@@ -89,7 +89,7 @@ function describePlan(preview: RestorePreview, now: number): string[] {
         "",
         "Plan:",
         ...listSteps(preview).map((step, index) => `  ${index + 1}. ${step}`),
-        ...listWarnings(preview).map((warning) => fitSummary(`warning: ${warning}`)),
+        ...listWarnings(preview).map((warning) => `warning: ${warning}`),
     ];
 }
 

@@ -7,7 +7,6 @@
  * - A "verdict" classifies the host's state in etcd.
  * - A "ghost" is an etcd member without a running controller.
  */
-import { fitSummary } from "../provider/basics/message";
 import { documentPath } from "../provider/basics/docs-path";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import { type DryRunResult, etcdDrift, HOST_CONDITIONS, type HostReport } from "../provider/inspect/host-report";
@@ -93,7 +92,7 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
     const plans = listPlans(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
     const findings = [
         ...drift.map((sentence) => `drift: ${sentence}`),
-        ...warnings.map((warning) => fitSummary(`warning: ${warning}`)),
+        ...warnings.map((warning) => `warning: ${warning}`),
         ...plans.flatMap(([name, plan]) => formatPlan(name, plan, withSteps)),
     ];
     if (findings.length === 0) return [];

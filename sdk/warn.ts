@@ -1,8 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { fitSummary } from "../provider/basics/message";
 import { sdk } from "./program-sdk";
 
 /** Warns from the user's program. `text` is one clause, or the result of `formatMessage`. */
 export function warn(text: string, resource?: pulumi.Resource): Promise<void> {
-    return sdk.log.warn(fitSummary(text), resource);
+    return sdk.log.warn(text, resource);
 }

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
-import { type Advice, isFailure, MAY_PASS, quoteOf, reasonOf, TimeoutError } from "./errors";
+import { type Advice, isFailure, MAY_PASS, messageOf, reasonOf, TimeoutError } from "./errors";
 import { withoutWaiting } from "./retry-scope";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
@@ -165,7 +165,7 @@ interface LastSeen {
 
 function describeLastSeen({ status, failure }: LastSeen): string {
     if (failure === undefined) return status ?? "";
-    return status === undefined ? quoteOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
+    return status === undefined ? messageOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
 }
 
 async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: unknown }> {

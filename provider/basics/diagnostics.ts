@@ -5,7 +5,7 @@
  */
 import { readLogLevel, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
-import { fitSummary, formatMessage } from "./message";
+import { formatMessage, withSummarySuffix } from "./message";
 import { printable } from "./text";
 
 export interface ResourceRow {
@@ -58,7 +58,7 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
     const withName = (text: string, severity: Diagnostic["severity"]): string => {
         if (severity === "status") return printable(text);
         const named = printable(prefix + text);
-        return severity === "warning" ? fitSummary(named, printable(suffix)) : named + printable(suffix);
+        return severity === "warning" ? withSummarySuffix(named, printable(suffix)) : named + printable(suffix);
     };
     return {
         line(text, minLevel = "normal", { isDestructive = false } = {}) {

@@ -5,7 +5,7 @@
  */
 
 import { runbookLink, type Topic } from "./topics";
-import { fitSummary, formatMessage } from "./message";
+import { formatMessage } from "./message";
 import { firstLine, printable } from "./text";
 
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
@@ -314,14 +314,9 @@ export function messageOf(error: unknown): string {
     return printable(error instanceof Error ? error.message : String(error));
 }
 
-/** The whole message, for quoting in another one. Its summary is not broken, so that `reasonOf` that one includes it. */
-export function quoteOf(error: unknown): string {
-    return error instanceof MkeError ? formatUnbroken(error.details) : messageOf(error);
-}
-
-/** The whole summary of the message on one line, for logs. It omits command output and advice. */
+/** The summary of the message, without its evidence and advice. */
 export function reasonOf(error: unknown): string {
-    return firstLine(error instanceof MkeError ? printable(summaryOf(error.details)) : messageOf(error));
+    return firstLine(messageOf(error));
 }
 
 export function adviceText(advice: Advice): string {
@@ -341,10 +336,6 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 }
 
 function formatErrorMessage(details: ErrorDetails): string {
-    return fitSummary(formatUnbroken(details));
-}
-
-function formatUnbroken(details: ErrorDetails): string {
     const { output = "", advice, followsFailure = false } = details;
     const topic = followsFailure ? undefined : details.topic;
     const message = formatMessage({

@@ -24,8 +24,7 @@ export const RAISE_QUOTA_ADVICE = adviceText([
 
 /** Matches errors of both etcd and the API server, which passes etcd's message on. */
 export function isOutOfSpace(errorMessage: string): boolean {
-    // A long summary continues on the next line (message.ts).
-    return /database\s+space\s+exceeded/.test(errorMessage);
+    return errorMessage.includes("database space exceeded");
 }
 
 /**

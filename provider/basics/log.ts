@@ -1,5 +1,4 @@
 import { type LogLevel, LEVELS } from "./log-levels";
-import { fitSummary } from "./message";
 import { printable } from "./text";
 
 /** The environment variable that sets the log level. Pulumi passes its environment on to the provider process. */
@@ -32,7 +31,7 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = currentLevel(prefix, write),
 ): Log {
-    const warnings = textLog((text) => write(fitSummary(printable(`${prefix}: ${text}`))));
+    const warnings = textLog((text) => write(printable(`${prefix}: ${text}`)));
     return {
         line(text, minLevel = "normal") {
             if (LEVELS.indexOf(minLevel) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));

@@ -6,7 +6,7 @@
  *
  * The call creates the deadline (here 60 seconds), passes it to the body, and logs the step's progress and outcome.
  */
-import { fitSummary } from "../basics/message";
+import { withSummarySuffix } from "../basics/message";
 import { responseOf } from "../adapters/kube/errors";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
@@ -208,7 +208,7 @@ async function runWithLogging<Result extends StageResult>(
         const outcome = outcomeOf(result);
         const { text, logLevel } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", logLevel: level };
         if (logLevel === "warning") {
-            log.warn(fitSummary(text, ` after ${elapsed()}`), name);
+            log.warn(withSummarySuffix(text, ` after ${elapsed()}`), name);
         } else {
             // If the default log has shown the stage's progress, it also shows the outcome.
             const outcomeLevel = progress.isLogged && logLevel === "debug" ? "normal" : logLevel;

@@ -17,7 +17,6 @@ import {
     messageOf,
     MkeError,
     type OtherMachineError,
-    quoteOf,
     UNREACHABLE,
 } from "../../basics/errors";
 import { ANY_HOST_KEY } from "../../model/inputs";
@@ -104,7 +103,7 @@ export async function dial(
                 const input = limitReached ? "connection.dialErrorLimit" : deadline.input;
                 throw rejection ?? retriesExhaustedError(error, failures, { port: sshSettings.port, input });
             }
-            deadline.reportStatus(quoteOf(error));
+            deadline.reportStatus(messageOf(error));
         }
         await sleep(pause);
         pause = Math.min(pause * PAUSE_FACTOR, LONGEST_PAUSE);

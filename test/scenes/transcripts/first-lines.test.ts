@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../../world/support/root";
-import { BROKEN_LINE, TRANSCRIPTS } from "./files";
+import { TRANSCRIPTS } from "./files";
 
 const FIRST_LINE_LIMIT = 160;
 
@@ -19,15 +19,8 @@ describe("the transcripts", () => {
     it("have no warning or error whose first line exceeds 160 characters", () => {
         const firstLines = lines.flatMap((line) => /^ {4}(?:warning|error): (.*)/.exec(line)?.[1] ?? []);
         assert.ok(firstLines.length > 20, `only ${firstLines.length} warnings and errors were found`);
-        const tooLong = firstLines.filter((line) => line.replace(BROKEN_LINE, "").length > FIRST_LINE_LIMIT);
+        const tooLong = firstLines.filter((line) => line.length > FIRST_LINE_LIMIT);
         assert.deepEqual(tooLong, []);
-    });
-
-    it("have no first line that fits only because it was broken", () => {
-        assert.deepEqual(
-            lines.filter((line) => line.endsWith(BROKEN_LINE)),
-            [],
-        );
     });
 
     it("use no private term", () => {

@@ -2,12 +2,9 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import * as message from "../../../provider/basics/message";
-import { currentTransport } from "../../world/sim/servers/in-memory";
 import type { Engine } from "../../world/support/engine";
-import { replacedModules } from "../../world/support/fast-start/hosted-providers";
 import { root } from "../../world/support/root";
-import { BROKEN_LINE, TRANSCRIPTS } from "./files";
+import { TRANSCRIPTS } from "./files";
 
 const RECORD_VARIABLE = "RECORD_TRANSCRIPTS";
 
@@ -26,17 +23,8 @@ const VARIABLE_TEXT: readonly (readonly [RegExp, string])[] = [
 
 export class Recorder {
     private readonly transcripts = new Map<string, string>();
-    /** The first lines that `fitSummary` has shortened. */
-    private readonly brokenLines = new Set<string>();
 
-    constructor(private readonly engine: Engine) {
-        const fitSummary: typeof message.fitSummary = (text, suffix) => {
-            const fitted = message.fitSummary(text, suffix);
-            if (fitted.split("\n").length > text.split("\n").length) this.brokenLines.add(fitted.split("\n")[0] ?? "");
-            return fitted;
-        };
-        replacedModules["./message"] = { ...message, fitSummary };
-    }
+    constructor(private readonly engine: Engine) {}
 
     /** Starts the file `name`.txt. Returns a function that runs a command and appends its output. */
     scene(name: string, situation: string): (command: string, action: () => Promise<unknown>) => Promise<void> {
@@ -59,16 +47,10 @@ export class Recorder {
 
     /** Compares all scenes with their files, or writes the files. */
     finish(): void {
-        Reflect.deleteProperty(replacedModules, "./message");
         const pathOf = (name: string): string => join(root, TRANSCRIPTS, `${name}.txt`);
-        // With other files in the same run, the provider may have a process of its own, which hides `fitSummary`.
-        const seesBreaks = currentTransport() === "memory";
-        if (process.env[RECORD_VARIABLE] === "1") {
-            assert.ok(seesBreaks, "to record, run only transcripts.e2e.test.js");
+        if (process.env[RECORD_VARIABLE] === "1")
             for (const [name, text] of this.transcripts) writeFileSync(pathOf(name), text);
-        }
-        const read = (path: string): string =>
-            readFileSync(path, "utf8").replaceAll(BROKEN_LINE, seesBreaks ? BROKEN_LINE : "");
+        const read = (path: string): string => readFileSync(path, "utf8");
         const recorded = [...this.transcripts.keys()].map(pathOf).filter(existsSync);
         assert.equal(
             [...this.transcripts.values()].join("\n"),
@@ -84,15 +66,11 @@ export class Recorder {
             .split("\n")
             .map((line) => line.trimEnd())
             .filter((line) => line !== "");
-        const text = lines.map((line) => normalize(line) + (this.isBroken(line) ? BROKEN_LINE : "")).join("\n");
+        const text = lines.map(normalize).join("\n");
         return text
             .split(/\n(?= {2}\S)/)
             .filter((block) => block !== "")
             .sort();
-    }
-
-    private isBroken(line: string): boolean {
-        return [...this.brokenLines].some((summary) => line.endsWith(summary));
     }
 }
 

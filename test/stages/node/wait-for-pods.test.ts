@@ -55,7 +55,7 @@ describe("waiting for k0s's pods on a Node", () => {
     });
 
     it("fails on a controller whose Node is Ready while its balancer has no image", async () => {
-        await assert.rejects(wait(withPods(RECORDED)), /nllb-w9 is not Ready\s.*ErrImageNeverPull: .*traefik/);
+        await assert.rejects(wait(withPods(RECORDED)), /nllb-w9 is not Ready; .*ErrImageNeverPull: .*traefik/);
     });
 
     for (const [pod, folder] of [

@@ -17,9 +17,6 @@ import { root } from "../root";
 import { listenOnLoopback } from "../server-process";
 import type { ProviderProcess } from "./relay";
 
-/** Modules that the providers which start from now on load instead of their own, by the name that they import. */
-export const replacedModules: Record<string, object> = {};
-
 let port: Promise<number> | undefined;
 
 /** Returns the environment variables that redirect an engine's providers to this process. */
@@ -71,7 +68,6 @@ function runProvider({ argv, env, cwd }: ProviderProcess, relay: Socket): void {
         },
         console: new Console(relay),
         modules: {
-            ...replacedModules,
             "@grpc/grpc-js": { ...grpc, Server },
             "../basics/cancellation": { onCancel: (listener: () => void) => cancelListeners.push(listener) > 0 },
             "node:child_process": {
