@@ -40,6 +40,7 @@ import { withWipedNodes } from "../operations/reconcile/wiped-nodes";
 import type { NodeOutputs } from "../state/outputs";
 import { withSurgeLimit } from "../run/current-settings";
 import { withClusterFacts } from "./live-cluster";
+import { checkDroppedCluster } from "./live-dropped-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import { announceMkeRestart, type LivePreviewContext } from "./live-report";
@@ -280,10 +281,8 @@ export function describeAdd({ steps, undo, resumedOperation }: AddPlanWithHost, 
  * Checks the first node of a control plane that has `bootstrap` set. Unless the node needs an existing cluster, reports
  * the bootstrap, its refusal, or why it could not be checked.
  */
-export async function checkBootstrap(
-    { run, earlierSteps, report }: LivePreviewContext,
-    declaredInputs: NodeInputs,
-): Promise<BootstrapVerdict> {
+export async function checkBootstrap(check: LivePreviewContext, declaredInputs: NodeInputs): Promise<BootstrapVerdict> {
+    const { run, earlierSteps, report } = check;
     const inputs = withPreviewTimeouts(declaredInputs);
     const { host } = inputs;
     const hostSurvey = await surveyForCluster(openTarget({ inputs, state: {} }), inputs);
@@ -300,7 +299,8 @@ export async function checkBootstrap(
         .filter((probedHost) => !isReachable(probedHost))
         .map(({ address }) => address);
     if (plan.kind === "bootstrap") {
-        report.info(`creates a new k0s ${plan.version} cluster`);
+        await checkDroppedCluster(check, inputs);
+        if (report.failure === undefined) report.info(`creates a new k0s ${plan.version} cluster`);
         earlierSteps.addJoiningNode({ host: plan.host, inputs }, undefined);
     } else if (unreachableHosts.length > 0)
         report.logNotChecked(BOOTSTRAP_SUBJECT, `unreachable, or not created yet: ${shortList(unreachableHosts)}`);

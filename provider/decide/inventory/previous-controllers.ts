@@ -41,7 +41,7 @@ export function selectControllersOf(component: string, stored: readonly StoredNo
 }
 
 /** An unfinished join may be a bootstrap. And a program may leave a retained cluster running, and move on to another. */
-function leadsToCluster({ kind, clusterId, resource }: StoredNode): boolean {
+export function leadsToCluster({ kind, clusterId, resource }: StoredNode): boolean {
     const isUsable = resource !== undefined && resource.outputs["status"] !== "joining" && !resource.retainOnDelete;
     return kind === "controller" && clusterId !== undefined && isUsable;
 }

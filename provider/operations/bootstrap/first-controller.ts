@@ -28,6 +28,7 @@ import { validDependentInputs } from "../reconcile/dependents";
 import type { ManagedNode } from "../reconcile/session";
 import { hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
+import { refuseIfClusterDropped } from "./dropped-cluster";
 import { type Joiner, probeJoiners, refuseUnsuitableJoiners } from "./joiners";
 import { surveyForCluster } from "./survey";
 import { rollBackBootstrap } from "./ticket";
@@ -71,7 +72,7 @@ async function attemptBootstrap(
             run.controllers.findClusterId(listedHosts),
         );
         if (plan.kind !== "bootstrap") return plan;
-        return refuseConcurrentBootstrap(plan, ticket) ?? plan;
+        return refuseConcurrentBootstrap(plan, ticket) ?? (await refuseIfClusterDropped(run, inputs)) ?? plan;
     };
     const plan = await probeAndPlan();
     // `begun: true` keeps the error from claiming that nothing has changed. The ticket is already on the host.

@@ -5,15 +5,19 @@ import { MkeControlPlane } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
 import { describeEngine, type EndToEndScene } from "../e2e/scene";
 
-function program({ sim }: EndToEndScene, name: string, bootstrap = true): PulumiFn {
+function program({ sim }: EndToEndScene, name: string, bootstrap = true, plane = "cp", alias?: string): PulumiFn {
     return () => {
         const hosts = { a: sim.getHost(name).address };
-        new MkeControlPlane("cp", {
-            hosts,
-            bootstrap,
-            connection: sim.connectionArgs(name),
-            k0s: { version: K0S_VERSION },
-        });
+        new MkeControlPlane(
+            plane,
+            {
+                hosts,
+                bootstrap,
+                connection: sim.connectionArgs(name),
+                k0s: { version: K0S_VERSION },
+            },
+            { aliases: alias === undefined ? [] : [{ name: alias }] },
+        );
         return Promise.resolve();
     };
 }
@@ -41,5 +45,17 @@ describeEngine("a bootstrap through the engine", (start) => {
         await engine.up(program(scene, "c3"), { target: [node], replace: [await engine.urnOf("cp-a")] });
         assert.deepEqual((await engine.up(program(scene, "c3", false))).changes, { same: 3, delete: 1 });
         assert.deepEqual([sim.memberNames(), sim.world.clusters.length], [["c3"], 1]);
+    });
+
+    it("is refused after a rename onto a new host, until the advised alias is added @long", async () => {
+        const scene = await start(["c2"], { isBlank: true });
+        const { sim, engine } = scene;
+        await engine.up(program(scene, "c1"));
+        await assert.rejects(
+            engine.up(program(scene, "c2", true, "plane")),
+            /drops every controller[^]*give it an alias/,
+        );
+        await engine.up(program(scene, "c2", true, "plane", "cp"));
+        assert.deepEqual([sim.memberNames(), sim.world.clusters.length], [["c2"], 1]);
     });
 });
