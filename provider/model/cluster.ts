@@ -176,6 +176,8 @@ export interface NodeObject {
     readonly labels: Readonly<Record<string, string>>;
     /** The keys of the labels that were set with kubectl, according to `managedFields`. Absent if there are none. */
     readonly kubectlLabels?: readonly string[];
+    /** The same for annotations. */
+    readonly kubectlAnnotations?: readonly string[];
     readonly annotations: Readonly<Record<string, string>>;
     readonly taints: readonly NodeTaint[];
     readonly resourceVersion: string;

@@ -31,7 +31,7 @@ export interface PlannedSuccessors {
 }
 
 /** A setting of these inputs is printed with its value. */
-const PRINTED_INPUTS = ["labels", "taints", "installFlags", "dataDir", "kubeletRootDir"];
+const PRINTED_INPUTS = ["labels", "annotations", "taints", "installFlags", "dataDir", "kubeletRootDir"];
 
 /** The nodes that take over from a node whose resource the program has dropped. `stored` has that node's outputs. */
 export function successorsOfDropped(

@@ -48,17 +48,18 @@ export const parseNode: Parse<NodeObject> = (json) => {
             podCidrs: undefinedIfEmpty(spec.strings("podCIDRs")),
             finalizers: undefinedIfEmpty(metadata.strings("finalizers")),
             providerId: spec.string("providerID") || undefined,
-            kubectlLabels: undefinedIfEmpty(parseKubectlLabels(metadata)),
+            kubectlLabels: undefinedIfEmpty(parseKubectlKeys(metadata, "labels")),
+            kubectlAnnotations: undefinedIfEmpty(parseKubectlKeys(metadata, "annotations")),
         }),
     });
 };
 
-function parseKubectlLabels(metadata: JsonReader): string[] {
+function parseKubectlKeys(metadata: JsonReader, field: "labels" | "annotations"): string[] {
     return metadata
         .list("managedFields")
         .filter((entry) => entry.string("manager")?.startsWith("kubectl") === true)
-        .map((entry) => entry.object("fieldsV1").object("f:metadata").object("f:labels"))
-        .flatMap((fields) => Object.keys(metadata.stringMap("labels")).filter((key) => fields.has(`f:${key}`)));
+        .map((entry) => entry.object("fieldsV1").object("f:metadata").object(`f:${field}`))
+        .flatMap((fields) => Object.keys(metadata.stringMap(field)).filter((key) => fields.has(`f:${key}`)));
 }
 
 /** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet stops reporting. */

@@ -14,6 +14,8 @@ import { redactToSingleLine } from "../../model/options/secrets";
 import { CLOUD_PROVIDER_FLAG, DEFAULT_KUBELET_DIR, isCloudProviderSetting } from "./flags";
 
 const SECRET_FLAG = /(token|password|secret|key)$/;
+/** Matches the key or the value of an annotation, such as kube-router's `peer.passwords` and `peers`. */
+const SECRET_ANNOTATION = /token|passw|secret|credential|key\b/i;
 const HIDDEN = "…";
 /** Software that is not recognised may set hundreds of labels. Those that are needed are always shown. */
 const LABELS_SHOWN = 12;
@@ -46,9 +48,10 @@ export function keepAdvice(settings: readonly LackingSetting[], where: string): 
     const hasInput = (input: string): boolean => settings.some(({ kind }) => INPUT_BY_KIND[kind] === input);
     const shown = selectShown(settings);
     const inputs = formatInputs(shown);
+    const source = `${shown.some(isHiddenAnnotation) ? "the Node or " : ""}the service on the host`;
     const steps = [
         ...(shown.length < settings.length ? ["complete `labels` with those that no software sets"] : []),
-        ...(inputs.includes(HIDDEN) ? [`fill in each ${HIDDEN} from the service on the host`] : []),
+        ...(inputs.includes(HIDDEN) ? [`fill in each ${HIDDEN} from ${source}`] : []),
         ...(listFiles(settings).length > 0 ? ["copy each file from the host into the project"] : []),
         ...(hasInput("environment") ? ["store each variable with `pulumi config set --secret`"] : []),
         `add to the inputs of ${where}`,
@@ -88,6 +91,7 @@ function formatInputs(settings: readonly LocalSetting[]): string {
     const [dataDir, kubeletDir] = [of("data directory")[0]?.name, of("kubelet directory")[0]];
     const fields = {
         labels: map(of("label"), ({ value }) => quote(value)),
+        annotations: map(of("annotation"), (setting) => quote(isHiddenAnnotation(setting) ? HIDDEN : setting.value)),
         taints: list(of("taint").map(({ name, value }) => (value === "" ? name : name.replace(":", `=${value}:`)))),
         installFlags: list([...of("flag").map(formatFlag), ...kubeletFlags]),
         dataDir: dataDir !== undefined && quote(dataDir),
@@ -125,6 +129,12 @@ function formatFiles(files: readonly FileEntry[]): string | false {
         return `${quote(path)}: { ${fields.filter(Boolean).join(", ")} }`;
     });
     return entries.length > 0 && `{ ${entries.join(", ")} }`;
+}
+
+/** True for an annotation that may be secret, or that is too long to print. */
+function isHiddenAnnotation({ kind, name, value }: LocalSetting): boolean {
+    const isRedacted = redactToSingleLine(value, {}) !== value.replace(/\s+/g, " ");
+    return kind === "annotation" && (isRedacted || SECRET_ANNOTATION.test(`${name} ${value}`));
 }
 
 function formatFlag({ name, value }: LocalSetting): string {

@@ -1,9 +1,10 @@
-/** Tells the labels and taints that an administrator has set from those that software sets on every new Node. */
+/** Tells the labels, annotations and taints that an administrator has set from those that software sets on every new Node. */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import type { LocalSetting } from "../../model/machine/local-settings";
 import { parseJsonObject } from "../../model/raw-object";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
 import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { managedKeysOf } from "../host/node-metadata";
 import { isControlPlaneTaint, taintId } from "../host/taints";
 
 /** The kubelet, k0s and MKE set these labels whatever an administrator does. */
@@ -38,6 +39,14 @@ const FEATURE_LABELS_ANNOTATION = "nfd.node.kubernetes.io/feature-labels";
 /** The keys of this JSON object are the Node's CSI drivers. */
 const CSI_DRIVERS_ANNOTATION = "csi.volume.kubernetes.io/nodeid";
 
+/** Annotations that describe one Node, or the state of an operation on it, even if kubectl has set them. */
+const PER_NODE_ANNOTATIONS = [
+    /^(pulumi-mke|kubectl\.kubernetes\.io|k0sctl\.k0sproject\.io|(node\.alpha|volumes|csi\.volume)\.kubernetes\.io)\//,
+    // Addresses and pod networks, as in `kube-router.io/pod-cidrs` or `flannel.alpha.coreos.com/public-ip-overwrite`
+    /(node|public|private|external|internal|host|wireguard)-ip|pod-cidr|local-address|router-?id$|force-(\w+-)?endpoint$/i,
+    /^projectcalico\.org\/IPv[46]|^io\.cilium\.network\.|^network\.cilium\.io\//,
+];
+
 /** Taints that report a state of the Node, and that software removes when the state ends. */
 const TEMPORARY_TAINTS = [
     /^node(\.cloudprovider)?\.kubernetes\.io\/|agent-not-ready$/,
@@ -63,6 +72,25 @@ export function listOwnLabels(node: NodeObject, flagLabels: readonly string[], i
     return Object.entries(labels)
         .filter(([key]) => !isGenerated(key) && (isChosen(key) || !isFromSoftware(key)))
         .map(([name, value]) => ({ kind: "label", name, value }));
+}
+
+/** Software sets countless annotations, so only those of kubectl and of the program count. */
+export function listOwnAnnotations(node: NodeObject): LocalSetting[] {
+    const { name: nodeName, addresses, podCidrs = [], providerId, annotations, kubectlAnnotations = [] } = node;
+    const identifiers = [nodeName, providerId, ...addresses, ...podCidrs];
+    const isPerNode = (key: string, value: string): boolean =>
+        matchesAny(key, PER_NODE_ANNOTATIONS) ||
+        identifiers.includes(value) ||
+        // For example, `10.0.2.10/24` or `https://10.0.2.10:9100`.
+        value
+            .split(/[^\w.:]+/)
+            .some((word) => addresses.includes(word) || addresses.includes(word.replace(/:\d+$/, "")));
+    const managedKeys = managedKeysOf(node, "annotations");
+    return Object.entries(annotations)
+        .filter(
+            ([key, value]) => managedKeys.includes(key) || (kubectlAnnotations.includes(key) && !isPerNode(key, value)),
+        )
+        .map(([name, value]) => ({ kind: "annotation", name, value }));
 }
 
 export function listOwnTaints(node: NodeObject, isController: boolean): LocalSetting[] {

@@ -7,7 +7,8 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import { DATA_DIR } from "../../model/machine/flags";
 import type { LackingSetting, LocalSetting } from "../../model/machine/local-settings";
-import { LABELS_ANNOTATION, TAINTS_ANNOTATION } from "../host/names";
+import { TAINTS_ANNOTATION } from "../host/names";
+import { managedKeysOf } from "../host/node-metadata";
 import { isControlPlaneTaint, parseTaint, taintId } from "../host/taints";
 import { ownershipMarkerOf } from "../identity/identity";
 import { k0sUnitOf } from "../identity/scenario";
@@ -20,7 +21,7 @@ import {
     NO_TAINTS_FLAG,
     settingsOfFlags,
 } from "./flags";
-import { listOwnLabels, listOwnTaints } from "./node-metadata";
+import { listOwnAnnotations, listOwnLabels, listOwnTaints } from "./node-metadata";
 
 /** What is known of a node's set-up. */
 export interface NodeSetup {
@@ -46,6 +47,7 @@ export type DeclaringInputs = Pick<
     NodeInputs,
     | "role"
     | "labels"
+    | "annotations"
     | "taints"
     | "startupTaints"
     | "installFlags"
@@ -88,6 +90,7 @@ export function listSettings({ role, node, host, fileSettings }: NodeSetup): Loc
     const isUntainted = isController && !node.taints.some(isControlPlaneTaint);
     return [
         ...listOwnLabels(node, labelKeysOf(args), isController),
+        ...listOwnAnnotations(node),
         ...listOwnTaints(node, isController),
         ...flags.filter(({ name }) => !isUntainted || name !== NO_TAINTS_FLAG),
         ...(isUntainted ? [{ kind: "flag", name: NO_TAINTS_FLAG, value: "true" } as const] : []),
@@ -99,6 +102,7 @@ export function declaredBy(inputs: DeclaringInputs): LocalSetting[] {
     const { labels, taints, startupTaints = [], installFlags, dataDir, kubeletRootDir, environment, files } = inputs;
     return [
         ...Object.entries(labels).map(([name, value]): LocalSetting => ({ kind: "label", name, value })),
+        ...named("annotation", Object.keys(inputs.annotations ?? {})),
         ...named("taint", [...taints, ...startupTaints].map(parseTaint).map(taintId)),
         ...settingsOfDeclaredFlags(installFlags),
         // The default `dataDir` counts as unset.
@@ -112,10 +116,10 @@ export function declaredBy(inputs: DeclaringInputs): LocalSetting[] {
 /** The state may be behind after a killed run, and `inspect` may have no state at all. */
 function recordedAsManaged({ node, host }: NodeSetup): LocalSetting[] {
     const marker = host && ownershipMarkerOf(host);
-    const annotated = (annotation: string): string[] => node?.annotations[annotation]?.split(",") ?? [];
     return [
-        ...named("label", annotated(LABELS_ANNOTATION)),
-        ...named("taint", annotated(TAINTS_ANNOTATION)),
+        ...named("label", managedKeysOf(node, "labels")),
+        ...named("annotation", managedKeysOf(node, "annotations")),
+        ...named("taint", node?.annotations[TAINTS_ANNOTATION]?.split(",") ?? []),
         ...settingsOfDeclaredFlags(marker?.flags ?? []),
         ...namedFiles([...Object.keys(marker?.files ?? {}), ...(marker?.put?.files ?? [])]),
     ];

@@ -3,6 +3,7 @@
 /** The kinds of setting, each with the input that declares it. */
 export const INPUT_BY_KIND = {
     label: "labels",
+    annotation: "annotations",
     taint: "taints",
     flag: "installFlags",
     "kubelet argument": "installFlags",
@@ -18,7 +19,7 @@ export type SettingKind = keyof typeof INPUT_BY_KIND;
 
 export interface LocalSetting {
     readonly kind: SettingKind;
-    /** A label's key, a taint's `key:Effect`, a flag's or a variable's name, or a path. */
+    /** A label's or an annotation's key, a taint's `key:Effect`, a flag's or a variable's name, or a path. */
     readonly name: string;
     /** The SHA-256 of a file. Empty for a directory, and for a variable, whose value may be secret. */
     readonly value: string;

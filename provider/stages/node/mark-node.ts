@@ -141,7 +141,7 @@ export async function replaceJoinMetadata(operation: HostOperation): Promise<voi
  * reconciliation"). Undoes the keys that the program has dropped, and keeps those of other clients. `previous` holds
  * the input's previous value.
  */
-async function applyMetadata(
+export async function applyMetadata(
     { cluster: { kube }, nodeName, inputs }: Operation,
     node: NodeObject | undefined,
     input: MetadataInput,

@@ -1,3 +1,4 @@
+import { bestEffort } from "../../basics/best-effort";
 import type { Deadline, PollResult, WaitOptions } from "../../basics/deadline";
 import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network";
 import { findRegressions } from "../../decide/health/health";
@@ -11,6 +12,7 @@ import { type HostOperation, runsWorkloads } from "../operation";
 import { waitWithDiagnosis } from "../service/wait-with-diagnosis";
 import { failIfCrashLooping } from "../service/crash-loop";
 import { type Action, action, loggedStage, nothingToDo, onlyIf, type Outcome } from "../stage";
+import { applyMetadata } from "./mark-node";
 import { isHealthWaived, type PodWaitOptions } from "./node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "./repair-pod-network";
 import { confirmKubelet, mayHaveStaleStatuses } from "./wait-for-kubelet";
@@ -114,6 +116,7 @@ const checkPodNetwork = onlyIf(
 async function waitForNodeAndPods(operation: HostOperation, firstWait: NodeWait): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const { isUninterruptible: _, ...wait } = firstWait;
+    await annotateEarly(operation, firstWait);
     let node = await waitForNodeReady(operation, firstWait);
     // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
     // it would wait for pod CIDRs that the new cluster may never assign.
@@ -126,6 +129,17 @@ async function waitForNodeAndPods(operation: HostOperation, firstWait: NodeWait)
     };
     await waitForPods(operation, node, wait, recheckWithNewKubelet);
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
+}
+
+/**
+ * The kubelet cannot register a Node with annotations, and a CNI such as kube-router reads them only when its pod starts.
+ * So a join sets them as soon as the Node exists. If that fails, the join's last stage sets them.
+ */
+async function annotateEarly(operation: HostOperation, wait: NodeWait): Promise<void> {
+    const isUpdate = operation.previousMetadata !== undefined;
+    if (isUpdate || Object.keys(operation.inputs.annotations ?? {}).length === 0) return;
+    const node = await waitForRegistration(operation, wait, (registered) => ({ done: registered }));
+    await bestEffort(applyMetadata(operation, node, "annotations", undefined));
 }
 
 function waitForNodeReady(operation: HostOperation, wait: NodeWait): Promise<NodeObject> {

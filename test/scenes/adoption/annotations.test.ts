@@ -37,6 +37,38 @@ function metadataOf(scene: Scene, name: string): Record<string, string> {
 
 describeScenes("a Node's annotations", __filename, [
     {
+        title: "are named if kubectl set them for more than this Node, and the printed input gives them to a successor",
+        start: {
+            ...start,
+            beforeAdoption(scene) {
+                annotate(scene, {
+                    ...PEERING,
+                    "kube-router.io/peer.passwords": "aHVudGVyMg==",
+                    "kube-router.io/pod-cidrs": "10.244.9.0/24",
+                    "example.com/metrics": `https://${scene.sim.getHost("w1").address}:9100`,
+                    "kubectl.kubernetes.io/last-applied-configuration": "{}",
+                });
+                annotate(scene, { "example.com/of-an-operator": "1" }, "operator");
+            },
+        },
+        async play(scene) {
+            const inputs = pasted(scene.warnings);
+            assert.deepEqual(inputs, { annotations: { ...PEERING, "kube-router.io/peer.passwords": "…" } });
+            assert.match(scene.warnings, /fill in each … from the Node/);
+            let conditions: unknown;
+            scene.once(
+                ({ values }) => values?.["body"]?.includes("kube-router.io/peer.asns") === true,
+                () => (conditions = scene.node("w2")?.status?.["conditions"]),
+            );
+            await scene.up(worker("w2", { annotations: PEERING }));
+            const ready = (conditions as { type: string; status: string }[]).find(({ type }) => type === "Ready");
+            assert.equal(ready?.status, "False", "the CNI must find them when it starts");
+            assert.match(scene.warnings, /successor w2 lacks .*\n +annotation kube-router.io\/peer.passwords\nTo keep/);
+            assert.doesNotMatch(scene.log.join("\n"), /aHVudGVyMg|could not read/);
+            assert.deepEqual(metadataOf(scene, "w2"), PEERING);
+        },
+    },
+    {
         title: "follow the program, and a manual edit is drift that never shows a value",
         start,
         async play(scene) {
