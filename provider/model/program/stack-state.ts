@@ -6,6 +6,8 @@ export interface StoredResource {
     readonly parent: string | undefined;
     /** URNs, including those of its provider, `deletedWith` and `replaceWith`. */
     readonly dependencies: readonly string[];
+    /** By input, the URNs of the resources whose outputs it contains. */
+    readonly propertyDependencies?: Readonly<Record<string, readonly string[]>>;
     readonly inputs: RawObject;
     readonly outputs: RawObject;
     readonly isComponent: boolean;
@@ -63,6 +65,14 @@ function toStoredResource(value: unknown): StoredResource {
         ]
             .flat(2)
             .filter((urn) => typeof urn === "string"),
+        ...(isObject(resource["propertyDependencies"]) && {
+            propertyDependencies: Object.fromEntries(
+                Object.entries(resource["propertyDependencies"]).map(([input, urns]) => [
+                    input,
+                    asArray(urns).map(String),
+                ]),
+            ),
+        }),
         isComponent: resource["custom"] !== true,
         isExternal: resource["external"] === true,
         inputs: objectOrEmpty(resource["inputs"]),
