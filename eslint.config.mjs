@@ -40,7 +40,7 @@ export default tseslint.config(
                 "provider/join-token-provider.ts",
                 "provider/inputs/check.ts",
             ],
-            "provider/preview/review.ts",
+            ...["provider/preview/review.ts", "provider/preview/replaced-machines.ts"],
             "provider/adapters/ssh/route.ts",
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },

@@ -146,7 +146,8 @@ export interface NodeArgs {
     adopt?: Input<"unmarked" | "required" | "never" | "takeOver">;
     /**
      * Arbitrary values, such as the instance ID of a machine that is replaced behind a stable address. Changing any
-     * value replaces the node, which drains and resets the host. Default: none.
+     * value replaces the node, which drains and resets the host. Adding the input or removing it replaces nothing.
+     * Default: none.
      */
     triggers?: Input<readonly unknown[]>;
     /**

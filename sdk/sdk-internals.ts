@@ -42,6 +42,39 @@ export function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
     return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "allResources"]);
 }
 
+interface DependencyFunctions {
+    readonly gatherExplicitDependencies: (dependsOn: unknown) => Promise<pulumi.Resource[]>;
+    readonly getAllTransitivelyReferencedResources: (
+        resources: ReadonlySet<pulumi.Resource>,
+        exclude: ReadonlySet<pulumi.Resource | undefined>,
+    ) => Promise<pulumi.Resource[]>;
+}
+
+let dependencyFunctions: DependencyFunctions | undefined;
+
+/**
+ * The custom and remote resources that a new resource waits for; a component stands for its children. The other children
+ * of `parent` are left out, because the new resource is among them.
+ */
+export async function dependenciesOf(
+    inputs: readonly unknown[],
+    dependsOn: pulumi.ResourceOptions["dependsOn"],
+    parent: pulumi.Resource | undefined,
+): Promise<pulumi.Resource[]> {
+    dependencyFunctions ??= requireMembers<DependencyFunctions>(loadSdkModule("runtime/dependsOn") as object, [
+        "gatherExplicitDependencies",
+        "getAllTransitivelyReferencedResources",
+    ]);
+    const { gatherExplicitDependencies, getAllTransitivelyReferencedResources } = dependencyFunctions;
+    const objects = inputs.filter((input) => typeof input === "object");
+    const [explicit, implicit] = await Promise.all([
+        gatherExplicitDependencies(dependsOn),
+        objects.length === 0 ? [] : internalsOf(sdk.output(objects)).allResources(),
+    ]);
+    const found = await getAllTransitivelyReferencedResources(new Set([...explicit, ...implicit]), new Set([parent]));
+    return sdk.CustomResource.isInstance(parent) ? [...found, parent] : found;
+}
+
 /** Returns the SDK's `rpcKeepAlive`. Calling it keeps the program running until the callback it returns is called. */
 export function rpcKeepAlive(): () => () => void {
     return requireMembers<typeof sdk.runtime>(sdk.runtime, ["rpcKeepAlive"]).rpcKeepAlive;

@@ -8,6 +8,9 @@ import type { Role } from "./inputs";
 export const DESTROY_CLUSTER_ADVICE =
     "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
+/** Follows any advice to change `triggers`. The refresh lets them be stored even if the node's repair is refused. */
+export const FIRST_TRIGGERS_ADVICE = "If it has no `triggers`, first add only those, with `pulumi up --refresh`.";
+
 export const STOP_MANAGING_ADVICE =
     "To stop managing the cluster and leave it running, run `pulumi state delete --target-dependents URN` for each node.";
 
@@ -28,7 +31,12 @@ export function otherClusterError(
         stage: "planning the update",
         host,
         what: `\`cluster\` now names the cluster ${requestedClusterId}, but the node belongs to ${clusterId}, and an update cannot move it`,
-        advice: adviceText(["The node was not changed.", "Revert `cluster`.", `To move the node, ${moveAdvice}.`]),
+        advice: adviceText([
+            "The node was not changed.",
+            "Revert `cluster`.",
+            `To move the node, ${moveAdvice}.`,
+            role === "worker" ? FIRST_TRIGGERS_ADVICE : undefined,
+        ]),
         topic: "other-cluster",
     });
 }

@@ -5,7 +5,13 @@ import { formatCount } from "../basics/text";
 import { haveCommonAddress } from "../model/addresses";
 import { poolOf } from "../model/options/defaults";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
-import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } from "../model/program/cascade";
+import {
+    CONTROLLERS_AT_ONCE,
+    describeShortfall,
+    leavesAlone,
+    TAKE_TURNS_ADVICE,
+    CASCADE_LIMIT_INPUT,
+} from "../model/program/cascade";
 import { nodeKindOf } from "../model/inputs";
 import type { DeclaredNode } from "../model/program/manifest";
 import { resolveMaxUnavailable } from "../model/rollout/pool";
@@ -79,31 +85,37 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
  * together. A single node is never refused here.
  *
  * `size` is the number of nodes in the worker pool or control plane. `unavailableCount` is the number of its healthy
- * nodes that would be missing at the same time.
+ * nodes that would be missing at the same time. Controllers leave one at a time, unless the program sets a minimum.
  */
 export function refuseTooManyUnavailable(
     old: NodeOutputs,
     news: RawObject,
-    size: number,
+    size: number | undefined,
     unavailableCount: number,
 ): RefusedError | undefined {
+    if (unavailableCount < 2) return undefined;
+    const refusal = (what: string): RefusedError =>
+        new RefusedError({
+            stage: "planning the replacement",
+            host: old.host,
+            what,
+            advice: [TAKE_TURNS_ADVICE, "If these nodes are down, run `pulumi refresh` first."],
+            topic: "replacement-refused",
+        });
+    if (old.role !== "worker" && leavesAlone(news)) return refusal(CONTROLLERS_AT_ONCE);
     const { maxUnavailable = size } = objectOrEmpty(old.role === "worker" && poolOf(news));
-    if (unavailableCount < 2 || containsUnknown(maxUnavailable)) return undefined;
-    // `minimum` nodes must stay. The component may pass that number in a hidden input. Otherwise it follows from
-    // `maxUnavailable`.
-    const { minimum = size - resolveMaxUnavailable(maxUnavailable as number | string, size) } = objectOrEmpty(
-        news[CASCADE_LIMIT_INPUT],
-    );
-    if (typeof minimum !== "number") return undefined;
+    if (size === undefined || containsUnknown(maxUnavailable)) return undefined;
+    // `minimum` nodes must stay. The component may pass that number in a hidden input.
+    const {
+        minimum = old.role === "worker"
+            ? size - resolveMaxUnavailable(maxUnavailable as number | string, size)
+            : objectOrEmpty(news["cluster"])["minControllers"],
+    } = objectOrEmpty(news[CASCADE_LIMIT_INPUT]);
+    // If no controller may leave at all, `refuseBelowMinimum` has the better advice.
+    if (old.role !== "worker" && news[CASCADE_LIMIT_INPUT] === undefined && minimum === size) return undefined;
     const remainingCount = Math.max(size - unavailableCount, 0);
-    if (remainingCount >= minimum) return undefined;
-    return new RefusedError({
-        stage: "planning the replacement",
-        host: old.host,
-        what: describeShortfall(nodeKindOf(old.role), remainingCount, minimum),
-        advice: [ONE_MACHINE_PER_RUN_ADVICE, "If these nodes are down, run `pulumi refresh` first."],
-        topic: "replacement-refused",
-    });
+    if (typeof minimum !== "number" || remainingCount >= minimum) return undefined;
+    return refusal(describeShortfall(nodeKindOf(old.role), remainingCount, minimum));
 }
 
 /** Returns a notice for the preview if `minControllers` permits the replacement only for an unhealthy controller. */

@@ -1,5 +1,5 @@
 import { type RawObject, objectOrEmpty } from "../model/raw-object";
-import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT } from "../model/program/cascade";
+import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT, leavesAlone } from "../model/program/cascade";
 import type { NodeOutputs } from "../state/outputs";
 
 /** The output `token` is the unique ID of a node resource. */
@@ -13,7 +13,7 @@ type StoredNode = Pick<NodeOutputs, "token">;
  * nodes that must remain.
  */
 export class CascadingDeletes {
-    private readonly byToken = new Map<string, { readonly node: NodeOutputs; readonly limit: unknown }>();
+    private readonly byToken = new Map<string, { readonly node: NodeOutputs; readonly inputs: RawObject }>();
     private hasSeenOrdinaryDelete = false;
 
     /**
@@ -21,7 +21,7 @@ export class CascadingDeletes {
      * without a preceding `check`. The new inputs are not available yet, so the limit comes from the stored inputs.
      */
     add(node: NodeOutputs, storedInputs: RawObject): void {
-        this.byToken.set(node.token, { node, limit: storedInputs[CASCADE_LIMIT_INPUT] });
+        this.byToken.set(node.token, { node, inputs: storedInputs });
     }
 
     has({ token }: StoredNode): boolean {
@@ -43,8 +43,17 @@ export class CascadingDeletes {
      * Returns the limit on this node's cascading delete and all nodes in the cascade, or undefined if no limit applies.
      */
     findCascade({ token }: StoredNode): Cascade | undefined {
-        const limit = this.byToken.get(token)?.limit;
+        const limit = this.byToken.get(token)?.inputs[CASCADE_LIMIT_INPUT];
         if (this.hasSeenOrdinaryDelete || typeof objectOrEmpty(limit)["minimum"] !== "number") return undefined;
-        return { ...(limit as CascadeLimit), departingNodes: [...this.byToken.values()].map(({ node }) => node) };
+        return { ...(limit as CascadeLimit), departingNodes: this.nodes() };
+    }
+
+    nodes(): NodeOutputs[] {
+        return [...this.byToken.values()].map(({ node }) => node);
+    }
+
+    /** True if no limit is stored for this controller, so that the default applies. */
+    leavesAlone(node: NodeOutputs): boolean {
+        return !this.hasSeenOrdinaryDelete && leavesAlone(this.byToken.get(node.token)?.inputs ?? { ...node });
     }
 }

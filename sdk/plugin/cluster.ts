@@ -13,6 +13,7 @@ import { validateCluster } from "../components/validate";
 import { MkeWorkerPool, type MkeWorkerPoolArgs, POOL_TYPE } from "../components/worker-pool";
 import { getClusterOutput, getPinnedKubeconfig } from "../functions";
 import { buildOwnerId } from "../owner";
+import { inheritDependencies } from "../pending-dependencies";
 import { sdk } from "../program-sdk";
 import { HostOptionsTranslator, type WithOptions } from "./hosts";
 
@@ -61,6 +62,7 @@ export class Cluster extends sdk.ComponentResource {
     constructor(name: string, args: ClusterComponentArgs, opts: pulumi.ComponentResourceOptions) {
         validateCluster(name, args);
         super(CLUSTER_TYPE, name, {}, opts);
+        inheritDependencies(this, opts);
         const { controlPlane, pools = {}, exportKubeconfig = false, ...sharedInputs } = args;
         const childOptions = (childType: string, key: string): pulumi.ComponentResourceOptions => ({
             parent: this,

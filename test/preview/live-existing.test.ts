@@ -107,7 +107,7 @@ describe("the live preview of a replacement", () => {
     });
 
     it("only warns about a machine that changed triggers may replace", async () => {
-        await scene.adopt(["w1"]);
+        await scene.adopt(["w1"], { triggers: ["old image"] });
         const output = await scene.preview("w1", { triggers: ["new image"], preflight: { minCpus: 64 } });
         assert.match(output, /^w1: warning: the join would be refused: CPUs: \d+ found, 64 required/m);
     });

@@ -28,8 +28,9 @@ type State = Map<string, { inputs: RawObject; outs: RawObject }>;
 const program =
     (plane: Partial<MkeControlPlaneArgs> = {}, pool: Partial<MkeWorkerPoolArgs> | null = {}, poolName = "w"): Declare =>
     () => {
-        const { nodes } = new MkeControlPlane("c", { hosts: C, ...plane });
-        const workers = pool && new MkeWorkerPool(poolName, { cluster: { controllers: C }, hosts: W, ...pool });
+        const { nodes } = new MkeControlPlane("c", { hosts: C, triggers: [1], ...plane });
+        const workers =
+            pool && new MkeWorkerPool(poolName, { cluster: { controllers: C }, hosts: W, triggers: [1], ...pool });
         return [...Object.values(nodes), ...Object.values(workers?.nodes ?? {})];
     };
 
@@ -237,7 +238,7 @@ describe("the offline preview", () => {
     }
 
     const oneNewMachine = {
-        hosts: Object.fromEntries(C.map((host, index) => [host, { triggers: index === 1 ? [2] : [] }])),
+        hosts: Object.fromEntries(C.map((host, index) => [host, { triggers: index === 1 ? [2] : [1] }])),
     };
     for (const [title, before, after] of [
         ["a new role in place", {}, { role: "controller", strategy: "in-place" }],

@@ -52,7 +52,7 @@ describe("the reason of a change", () => {
 
     it("never has a value in it", () => {
         const secrets = { registry: { username: "reader", password: "planted-1" }, labels: { zone: "planted-2" } };
-        const line = reason({ triggers: ["planted-3"] }, checkedInputs(secrets));
+        const line = reason({ triggers: ["planted-3"] }, checkedInputs({ ...secrets, triggers: ["planted-4"] }));
         assert.equal(line, "will be replaced: triggers changed");
         assert.doesNotMatch(reason({}, checkedInputs(secrets)), /planted/);
     });

@@ -15,6 +15,7 @@ import { newSshKey } from "../world/support/ssh-key";
 
 const NOTHING = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE = { changes: true, replaces: [], deleteBeforeReplace: false };
+const TRIGGERED = { triggers: [0] };
 
 function compare(before: RawObject, after: RawObject, found: Partial<ObservedOutputs> = {}): ReturnType<typeof diff> {
     const kind = "pool" in after ? "worker" : "controller";
@@ -109,20 +110,34 @@ describe("diff", () => {
 
     for (const [name, effect] of Object.entries(EFFECTS)) {
         it(`answers ${effect} when ${name} changes`, () => {
-            const result = compare({}, OTHER[name] ?? {});
+            const result = compare(TRIGGERED, { ...TRIGGERED, ...OTHER[name] });
             assert.deepEqual(result.replaces, effect === "replace" ? [name] : []);
             assert.equal(result.changes, true);
         });
 
         it(`answers the same for ${name} while its value is not known`, () => {
-            const result = diff(storedOutputs(), { ...checkedInputs(), [name]: UNKNOWN }, silentLog);
+            const result = diff(
+                storedOutputs(checkedInputs(TRIGGERED)),
+                { ...checkedInputs(TRIGGERED), [name]: UNKNOWN },
+                silentLog,
+            );
             assert.deepEqual(result.replaces, effect === "replace" ? [name] : []);
             assert.equal(result.changes, true);
         });
     }
 
+    it("only updates a node that gets its first triggers, or loses them", () => {
+        for (const triggers of [[1], [UNKNOWN], UNKNOWN])
+            assert.deepEqual(diff(storedOutputs(), { ...checkedInputs(), triggers }, silentLog), UPDATE);
+        assert.deepEqual(compare(TRIGGERED, {}), UPDATE);
+    });
+
     it("treats a value that is unknown deep inside as a change of its input", () => {
-        const triggers = diff(storedOutputs(), { ...checkedInputs(), triggers: [{ id: UNKNOWN }] }, silentLog);
+        const triggers = diff(
+            storedOutputs(checkedInputs(TRIGGERED)),
+            { ...checkedInputs(), triggers: [{ id: UNKNOWN }] },
+            silentLog,
+        );
         assert.deepEqual(triggers.replaces, ["triggers"]);
         const connection = { ...(checkedInputs()["connection"] as RawObject), privateKey: UNKNOWN };
         assert.deepEqual(diff(storedOutputs(), { ...checkedInputs(), connection }, silentLog), UPDATE);
@@ -172,7 +187,10 @@ describe("diff of names and addresses", () => {
         assert.deepEqual(compare(named, { host: "c2.example.com" }), UPDATE);
         assert.deepEqual(compare(named, { ...named, privateAddress: "FD00:0::12,10.0.0.12" }, { peerAddress }), UPDATE);
         assert.deepEqual(compare({ host: "FD00::12" }, { host: "fd00:0::12" }, { peerAddress }), UPDATE);
-        assert.equal(compare(named, { host: "c2.example.com", triggers: [1] }).deleteBeforeReplace, true);
+        assert.equal(
+            compare({ ...named, ...TRIGGERED }, { host: "c2.example.com", triggers: [1] }).deleteBeforeReplace,
+            true,
+        );
     });
 
     it("keeps a controller whose address is named as it was found, or whose member was never seen", () => {
@@ -190,7 +208,7 @@ describe("diff of names and addresses", () => {
     const order: readonly [why: string, before: RawObject, after: RawObject, deleteFirst: boolean][] = [
         ["another machine with another name", {}, { host: "10.0.0.13" }, false],
         ["another role on the same machine", {}, { role: "controller" }, true],
-        ["triggers on the same machine", {}, { triggers: [1] }, true],
+        ["triggers on the same machine", TRIGGERED, { triggers: [1] }, true],
         [
             "another machine with the same private address",
             { privateAddress: "10.1.0.1" },

@@ -12,7 +12,7 @@ async function failures(olds: RawObject, more: RawObject): Promise<string[]> {
 }
 
 async function replaces(k0sVersion: string, more: RawObject): Promise<string[]> {
-    const { inputs } = await controller.check({}, BASE);
+    const { inputs } = await controller.check({}, { ...BASE, triggers: [0] });
     const state = { ...inputs, nodeName: "c3", status: "ready", drift: [], k0sVersion };
     return (await controller.diff("id", state, (await controller.check(inputs, { ...BASE, ...more })).inputs)).replaces;
 }

@@ -2,6 +2,7 @@ import { adviceText } from "../../basics/errors";
 import type { Drift } from "../../model/drift";
 import { describeDrift } from "../../model/drift-sentences";
 import { type HostFacts, registeredNodeName } from "../../model/host";
+import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
 import type { RepairAction } from "../tables/repair-actions";
 import { NO_REPAIR, type Repair, type RepairSituation } from "../repair/repair-plan";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -37,6 +38,7 @@ export function hostRenameAdvice(host: Pick<HostFacts, "units">, nodeName: strin
         `Rename the machine back to ${nodeName}: run \`hostnamectl set-hostname ${nodeName}\`, then \`systemctl ` +
             `restart ${service}\` on it.`,
         "Or change `triggers`, which resets the host and rejoins it under the new name.",
+        FIRST_TRIGGERS_ADVICE,
     ]);
 }
 
@@ -51,6 +53,7 @@ export function refuseRestartIfRenamed(
     const advice = adviceText([
         `Restore the host name: run \`hostnamectl set-hostname ${nodeName}\` on the host; k0s needs no restart.`,
         "Or change `triggers`, which resets the host and rejoins it under the new name.",
+        FIRST_TRIGGERS_ADVICE,
     ]);
     return { ...refuse(what, [], "renamed-machine"), advice };
 }

@@ -17,7 +17,7 @@ import { adviceToPaste } from "../../basics/message";
 import { adviceText } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
-import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/program/cascade";
+import { type Cascade, CONTROLLERS_AT_ONCE, describeShortfall, TAKE_TURNS_ADVICE } from "../../model/program/cascade";
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
@@ -63,7 +63,8 @@ export function checkRunGuards(
         // This applies to a broken controller too. Otherwise the retry would see two controllers, and erase one of them.
         refuseDestroyBesideForeignNodes(context, cluster) ??
         (isLastController ? refuseDestroyingCluster(context) : undefined) ??
-        (isNodeServing ? refuseTooManyReplacements(context.node, context.cascade, cluster) : undefined)
+        (isNodeServing ? refuseTooManyReplacements(context.node, context.cascade, cluster) : undefined) ??
+        (isNodeServing ? refuseSecondAbsence(context) : undefined)
     );
 }
 
@@ -330,6 +331,17 @@ function refuseDelete(what: string, advice: string): Refusal {
     return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
 }
 
+/** By default, replacements take one healthy controller out at a time (safety.md 32). */
+function refuseSecondAbsence({ absentControllers = [] }: NodeDeleteContext): Refusal | undefined {
+    if (absentControllers.length === 0) return undefined;
+    const evidence = `also being replaced: ${shortList(absentControllers)}`;
+    return {
+        ...refuse(CONTROLLERS_AT_ONCE, [evidence], "replacement-refused"),
+        advice: TAKE_TURNS_ADVICE,
+        failsWithoutWaiting: true,
+    };
+}
+
 const STORED_LIMIT_ADVICE = adviceText([
     "To change the limit, store it with a separate `pulumi up`.",
     "To destroy these machines, first delete their hosts from the program.",
@@ -363,7 +375,7 @@ function refuseTooManyReplacements(
     const what = describeShortfall(nodeKindOf(role), remainingNodes.length, minimum);
     return {
         ...refuse(what, [], "replacement-refused"),
-        advice: adviceText([ONE_MACHINE_PER_RUN_ADVICE, STORED_LIMIT_ADVICE]),
+        advice: adviceText([TAKE_TURNS_ADVICE, STORED_LIMIT_ADVICE]),
         failsWithoutWaiting: true,
     };
 }

@@ -4,6 +4,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
 import { summarizeDrift } from "../../model/drift-sentences";
+import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
 import { confirmNewMachinesAdvice, permitRemovalAdvice } from "../../model/waivers";
 import { statusOf } from "../dead-nodes/dead-nodes";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
@@ -72,7 +73,9 @@ export function refuseOtherHostKey(facts: Facts): Refusal {
             "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that " +
                 "key (on the host: `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run " +
                 (isDead ? "`pulumi up --refresh`." : "`pulumi up` again."),
-            isDead ? undefined : "If the old node is still running and should be removed, change `triggers`.",
+            isDead
+                ? undefined
+                : ["If the old node is still running and should be removed, change `triggers`.", FIRST_TRIGGERS_ADVICE],
             "Otherwise find out which machine responds at this address.",
             nothingChangedNote(hasPartialChanges(facts)).effect,
         ]),

@@ -1,6 +1,7 @@
 import { adviceText } from "../../basics/errors";
 import { otherDrift } from "../../model/drift";
 import { nodeKindOf } from "../../model/inputs";
+import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
 import { type NodeLiveness, LIVENESS_RECHECK_SECONDS, assessLiveness } from "../dead-nodes/liveness";
 import { ownershipMarkerOf } from "../identity/identity";
 import { READOPT_ADVICE } from "../identity/new-machine-id";
@@ -98,6 +99,7 @@ function refuseWhileAlive({ livenessState, why }: NodeLiveness): Repair {
         advice: adviceText([
             "To replace the node with the machine now at this address, change `triggers`: the old node is " +
                 "drained and removed, and the new machine joins.",
+            FIRST_TRIGGERS_ADVICE,
             "Otherwise, point the address back to the previous machine.",
         ]),
     };

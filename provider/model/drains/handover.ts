@@ -27,6 +27,8 @@ export interface NodeDeleteContext {
     readonly isDeletedFirst: boolean;
     /** Set if Pulumi deletes the node because the VM that it depends on is being replaced. */
     readonly cascade?: Cascade | undefined;
+    /** The hosts of the other controllers that this run's replacements take out, if the node may only leave alone. */
+    readonly absentControllers?: readonly string[];
     /** The node's component resource (a control plane or worker pool), if the program still declares that component. */
     readonly component: string | undefined;
 }

@@ -7,7 +7,9 @@
  */
 import { adviceText } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
-import type { NodeKind } from "../inputs";
+import type { NodeKind, Role } from "../inputs";
+import type { NodeStatus } from "../outputs";
+import { objectOrEmpty, type RawObject } from "../raw-object";
 
 /**
  * The name of the internal input that saves a node's `CascadeLimit` in the Pulumi state. In a cascade, Pulumi deletes
@@ -35,10 +37,31 @@ export interface Cascade extends CascadeLimit {
     readonly departingNodes: readonly { readonly token: string; readonly memberId?: string | undefined }[];
 }
 
-export const ONE_MACHINE_PER_RUN_ADVICE = adviceText([
+/** True if a controller with these inputs may leave only while no other one is out. `minControllers` defaults to 1. */
+export function leavesAlone(inputs: RawObject): boolean {
+    const { minControllers = 1 } = objectOrEmpty(inputs["cluster"]);
+    return inputs[CASCADE_LIMIT_INPUT] === undefined && minControllers === 1;
+}
+
+interface StoredNode {
+    readonly role: Role;
+    readonly status: NodeStatus;
+    readonly clusterId?: string | undefined;
+}
+
+/** True if `other` is a controller of the same cluster, and the state does not show it to be down. */
+export function isFellowController({ clusterId }: StoredNode, other: StoredNode): boolean {
+    return other.role !== "worker" && other.clusterId === clusterId && ["ready", "degraded"].includes(other.status);
+}
+
+export const CONTROLLERS_AT_ONCE =
+    "more than one controller would be out of the cluster at a time while machines are replaced";
+
+export const TAKE_TURNS_ADVICE = adviceText([
     "Replace one machine per `pulumi up`, and keep the previous settings of the others; a node that is " +
         "missing must join first.",
-    'In Node.js, the `machine` callback with `strategy: "in-place"` replaces all of them in one run.',
+    "To replace all in one run, give each machine the previous node in `dependsOn`, and derive no `host` or `triggers` from another node.",
+    'In Node.js, the `machine` callback with `strategy: "in-place"` does that.',
 ]);
 
 export function describeShortfall(kind: NodeKind, remainingCount: number, minimum: number): string {

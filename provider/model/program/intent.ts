@@ -63,6 +63,8 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly machine?: RawObject;
     /** `hooks`, `maintenance` or `drain` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
+    /** The URNs of the node's dependencies that Pulumi is going to create or replace. Sent only in a preview. */
+    readonly pendingDependencies?: readonly string[];
 }
 
 /** The part of `NodeIntent` that a component, such as a worker pool, sends with each of its nodes. */
@@ -126,6 +128,7 @@ export function parseIntent(value: unknown): NodeIntent {
         deleteBeforeReplace: asBoolean(raw.deleteBeforeReplace),
         machine: asObject(raw.machine),
         hasSecretCommands: asBoolean(raw.hasSecretCommands),
+        pendingDependencies: Array.isArray(raw.pendingDependencies) ? raw.pendingDependencies.map(String) : undefined,
         hosts: asString(raw.hosts),
         hostCount: asNumber(raw.hostCount),
         settings: asObject(raw.settings),

@@ -33,6 +33,7 @@ import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
 import { type AttemptResult, storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
+import { requireMachineKept, storesFirstTriggers } from "./first-triggers";
 import { hasRecovered } from "./interrupted-restart";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
@@ -60,10 +61,15 @@ export async function runUpdate(request: UpdateRequest): Promise<UpdateResult> {
     const { olds, newInputs } = request;
     const update = rollingUpdateOf(request);
     const { rollout, participant } = update;
-    const apply = (): Promise<UpdateResult> =>
-        needsPreparation(olds, newInputs)
+    const apply = async (): Promise<UpdateResult> => {
+        const isPrepared = needsPreparation(olds, newInputs);
+        if (!isPrepared && (await storesFirstTriggers(request))) return storeInputs(request);
+        const result = await (isPrepared
             ? stopRolloutOnFailure(update, upgradeOrMaintain(update))
-            : updateOrDefer(update, "ordinary");
+            : updateOrDefer(update, "ordinary"));
+        requireMachineKept(request, result);
+        return result;
+    };
     // An interrupted join is ordered with the other joins, so it is not queued in the rolling update.
     return olds.status === "joining" ? apply() : rollout.participate(participant, apply);
 }

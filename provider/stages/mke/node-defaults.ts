@@ -11,6 +11,7 @@ import {
 } from "../../decide/mke/node-defaults";
 import type { Role } from "../../model/inputs";
 import { findNodeByName } from "../../model/membership/node-lookup";
+import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
 import { hasMke, type HostOperation, type Operation, runsWorkloads } from "../operation";
 
 type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;
@@ -73,6 +74,7 @@ export async function warnOfMissingDefaults(
             evidence: missing.join(", "),
             advice: [
                 "It is left unchanged. To apply them, replace the node by changing `triggers`.",
+                FIRST_TRIGGERS_ADVICE,
                 "To keep its own values, specify them in the program.",
             ],
         }),

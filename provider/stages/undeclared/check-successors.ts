@@ -29,7 +29,7 @@ const STAGE = "comparing the successor's settings";
 const DROP_INS_STAGE = "comparing the successor's drop-ins";
 
 const REJOIN_ADVICE =
-    "Only a Node that registers with the cloud provider's flag gets a providerID, so also change `triggers` of the new node, which erases it and joins it again.";
+    "Only a Node that registers with the cloud provider's flag gets a providerID, so also change `triggers` of the new node, which erases it and joins it again. If it has no `triggers`, add them in one `pulumi up` and change them in the next.";
 const STORE_FIRST_ADVICE =
     "Pulumi deletes this node before it shows the new inputs, so store either choice with an `up` that replaces no machine.";
 

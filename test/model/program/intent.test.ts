@@ -12,6 +12,7 @@ describe("parseIntent", () => {
         deleteBeforeReplace: false,
         machine: { nodeName: "w1" },
         hasSecretCommands: true,
+        pendingDependencies: ["urn:pulumi:vm"],
         hosts: '[{"key":"w1"}]',
         hostCount: 3,
         settings: { onUnreachable: "fail" },

@@ -152,7 +152,7 @@ const pinnedAddress: SceneCase[] = [
     },
     {
         title: "is replaced at the same address, and once it is dead, although a DaemonSet uses that address",
-        start: START,
+        start: { ...START, per: { c1: { triggers: [0] } } },
         async play(scene) {
             pointCni(scene, C1);
             const per = { c1: { triggers: [1] } };

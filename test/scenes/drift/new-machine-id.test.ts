@@ -7,7 +7,7 @@ import { storedDrift } from "../../world/engine/settings";
 import { RESOURCES } from "../../world/sim";
 import type { SimHost } from "../../world/sim/model/host";
 
-const START = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
+const START = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" }, all: { triggers: [0] } } as const;
 const NEW_ID = "a".repeat(32);
 const MARKER = "/etc/pulumi-mke/node.json";
 

@@ -117,7 +117,7 @@ describeScenes("a commit beside a wiped node", __filename, [
     },
     {
         title: "reinstalls a healthy controller only after the rebuild",
-        start: PLAIN,
+        start: { ...PLAIN, all: { triggers: [0] } },
         async play(scene) {
             await wipe(scene, "c2");
             await deploy(scene, { per: { c1: { triggers: ["again"] } } }, REFRESH);

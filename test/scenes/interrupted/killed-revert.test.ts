@@ -74,7 +74,7 @@ describeScenes("one plain up after a killed edit", __filename, [
     },
     {
         title: "reinstalls the erased worker before it erases the next",
-        start: join.start,
+        start: { ...join.start, all: { triggers: [0] } },
         async play(scene) {
             const reinstalled = { args: { pool: { triggers: ["again"] } } };
             scene.once(({ detail }) => /^DELETE .*pulumi-mke-node-w1$/.test(detail), scene.kill);

@@ -28,7 +28,7 @@ const REFUSALS: Readonly<Record<string, readonly [addresses: string[], inputs: o
 describeScenes("a controller with an IPv6 host in an IPv4 cluster", __filename, [
     {
         title: "joins with its IPv4 address, also when it is replaced",
-        start: START,
+        start: { ...START, all: { triggers: [0] } },
         async play(scene) {
             const program = withMachine(scene, [IPV4]);
             await scene.up(program);

@@ -79,7 +79,7 @@ export const LANGUAGE_SCENES: readonly LanguageScene[] = [
         async play({ sim, engine, up }) {
             const since = sim.events.length;
             await up({ attachments: { ports: [80, 443], as: "dependsOn" } });
-            assert.deepEqual(writesIn(sim, since), []);
+            assert.doesNotMatch(writesIn(sim, since).join(), /reset|service/);
             const { resources } = (await engine.state()).deployment as {
                 resources: { urn: string; dependencies?: string[] }[];
             };

@@ -23,7 +23,7 @@ function argsOf<T>(scene: EndToEndScene, cloud: Cloud, site: Site, refer: (resou
     const attached = (name: string) => {
         const resources = site.attachments?.ports.map((port) => new Attachment(`${name}-${port}`)) ?? [];
         return site.attachments?.as === "dependsOn"
-            ? { opts: { dependsOn: resources.map(refer), ignoreChanges: ["triggers"] } }
+            ? { opts: { dependsOn: resources.map(refer) } }
             : { triggers: resources.map(({ id }) => id) };
     };
     const controllers = Object.entries(site.controllers).map(([key, name]) => [key, hostOf(name)] as const);

@@ -87,6 +87,24 @@ describeEngine("the component for other languages", (start) => {
         assert.doesNotMatch(writesIn(sim, since).join(), /reset|service/);
     });
 
+    it("refuses to replace the machine of a node that stays, but not its other dependencies @long", async () => {
+        const scene = await withPlugin(start([], BALANCED));
+        const cloud = await Cloud.start(scene.sim, "c1");
+        const { address } = scene.sim.getHost("c1");
+        const program = (image: string, otherImage: string) => async () => {
+            const machine = new Machine("c1", { cloud: cloud.url, image, address }, { deleteBeforeReplace: true });
+            const other = new Machine("other", { cloud: cloud.url, image: otherImage }, { dependsOn: machine });
+            new RemoteCluster(argsOf(scene, []), { dependsOn: [machine, other] });
+        };
+        try {
+            await scene.engine.up(program("old", "old"));
+            await scene.engine.preview(program("old", "new"));
+            await assert.rejects(scene.engine.preview(program("new", "old")), /its machine "c1" would be replaced/);
+        } finally {
+            cloud.close();
+        }
+    });
+
     it("honours each resource option or warns about it, and reports an invalid input without its value @long", async () => {
         const scene = await withPlugin(start([], BALANCED));
         const { engine, sim } = scene;

@@ -261,7 +261,7 @@ describeScenes("manifests", __filename, [
         "a replacement on the same machine keeps the stack that only that controller has",
         async (scene, stacks) => {
             writeManifest(scene.sim, "c1", "platform/shop");
-            await scene.up({ per: { c1: declaring("platform/tools") } });
+            await scene.up({ per: { c1: { ...declaring("platform/tools"), triggers: ["first"] } } });
             await scene.up({ per: { c1: { ...declaring("platform/tools"), triggers: ["again"] } } });
             assert.deepEqual(
                 [scene.erased, filesOn(scene, "c1"), stacks.pruned],

@@ -211,7 +211,7 @@ describeScenes("a node that is briefly down", __filename, [
     },
     {
         title: "keeps its place in the queue of delete-first replacements",
-        start: { ...WORKERS, args: { pool: { maxUnavailable: 1 } } },
+        start: { ...WORKERS, args: { pool: { maxUnavailable: 1, triggers: [0] } } },
         async play(scene) {
             const names = ["w1", "w2"];
             for (const name of names) makeNotReady(scene, name, 20);

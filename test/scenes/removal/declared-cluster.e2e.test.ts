@@ -102,7 +102,7 @@ describeEngine(
 
         it("keeps an explicit minControllers while every controller is reinstalled, and ignores it in destroy @long", async () => {
             const scene = await start(["c2", "c3"], BALANCED);
-            const plane = { ...RESET, cluster: { minControllers: 2 } };
+            const plane = { ...RESET, triggers: [1], cluster: { minControllers: 2 } };
             await adopt(scene, { controllers: THREE, plane });
             const voters = watchVoters(scene);
             await scene.engine.up(programOf(scene, { controllers: THREE, plane: { ...plane, triggers: [2] } }));
@@ -165,8 +165,9 @@ describeEngine(
             const moved = twoClusters(scene, ["blue", "green"], { of: "green" });
             assert.match(
                 await refusalOf(scene, () => engine.preview(moved)),
-                /an update cannot move it[^]* change `triggers`[^]*#other-cluster/,
+                /an update cannot move it[^]* change `triggers`[^]*first add only those[^]*#other-cluster/,
             );
+            await engine.up(twoClusters(scene, ["blue", "green"], { of: "blue", triggers: ["blue"] }));
             const advised = { of: "green", triggers: ["green"] };
             await engine.up(twoClusters(scene, ["blue", "green"], advised));
             assert.deepEqual([nodeNames(scene, 0), nodeNames(scene, 1)], [["c1"], ["c2", "w1"]]);

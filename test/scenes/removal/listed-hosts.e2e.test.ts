@@ -82,7 +82,7 @@ describeEngine("a slip in a worker pool", (start) => {
     it("resets no worker whose successor could not join @long", async () => {
         const scene = await start(["w1", "w2"], BALANCED);
         const edit = { controllers: ["c1"], workers: ["w1", "w2"] };
-        await adopt(scene, edit);
+        await adopt(scene, { ...edit, pool: { triggers: [0] } });
         const k0s = { installPath: "/opt/bin/k0s", downloadUrl: "https://downloads.example.com/typo" };
         for (const [pool, expected] of [
             [{ dataDir: "/data/k0s", preflight: { os: false, minDiskMiB: 10 ** 7 } }, /free disk/],
@@ -102,7 +102,11 @@ describeEngine("a slip in a worker pool", (start) => {
         it(`reinstalls at most maxUnavailable workers at once, and stops at a failure (${strategy}) @long`, async () => {
             const scene = await start(WORKERS, BALANCED);
             const { sim, engine } = scene;
-            const edit = { controllers: ["c1"], workers: WORKERS, pool: { maxUnavailable: 1, strategy } };
+            const edit = {
+                controllers: ["c1"],
+                workers: WORKERS,
+                pool: { maxUnavailable: 1, strategy, triggers: [0] },
+            };
             await adopt(scene, edit);
             let fewest = Infinity;
             sim.onEvent(() => (fewest = Math.min(fewest, sim.cluster.store.list(RESOURCES.nodes).length)));

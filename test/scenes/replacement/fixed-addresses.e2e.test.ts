@@ -15,6 +15,8 @@ const [COMPONENT, GUIDE] = ['strategy: "in-place"', "before = [node]"].map((word
 ) as [string, string];
 const FIXED_HOST = "host: privateIp, triggers: [instance.id]";
 const CHAIN = "  before = [node];\n";
+const UNTIED = /its machine "controller-\S+" would be replaced while the node is still in the cluster/;
+const AT_ONCE = /more than one controller would be out of the cluster at a time/;
 
 describeEngine("replacing machines that keep their addresses, with the program of the guide", (start) => {
     let cloud: Cloud;
@@ -29,17 +31,73 @@ describeEngine("replacing machines that keep their addresses, with the program o
         return scene;
     };
 
-    /** As a person who edits the program, sets the image and runs `pulumi up`. */
-    const up = async (scene: EndToEndScene, source: string, image: string) => {
-        await scene.engine.configure({
+    const configure = (scene: EndToEndScene, image: string) =>
+        scene.engine.configure({
             "mke:ami": image,
             "mke:subnet": "subnet",
             "mke:keyName": "key",
             "mke:securityGroup": "group",
             "mke:privateKey": scene.sim.privateKey,
         });
+
+    /** As a person who edits the program, sets the image and runs `pulumi up --skip-preview`. */
+    const up = async (scene: EndToEndScene, source: string, image: string) => {
+        await configure(scene, image);
         return (await scene.engine.up(programOf(scene, cloud, source))).changes;
     };
+
+    const preview = async (scene: EndToEndScene, source: string, image: string) => {
+        await configure(scene, image);
+        return scene.engine.preview(programOf(scene, cloud, source));
+    };
+
+    it("refuses a new image for nodes that are not tied to their machines, until the advised triggers are stored @long", async () => {
+        const withInputs = (inputs: string) => GUIDE.replace(FIXED_HOST, inputs);
+        const untied = withInputs("host: privateIp");
+        const scene = await settled(untied);
+        const edits = [
+            untied,
+            GUIDE,
+            withInputs("host: instance.privateIp"),
+            withInputs('host: privateIp, dataDir: "/srv/k0s"'),
+        ];
+        for (const source of edits) await assert.rejects(preview(scene, source, "new"), UNTIED);
+
+        const before = identities(scene);
+        for (const source of [GUIDE, untied, GUIDE])
+            assert.deepEqual(await up(scene, source, "old"), { same: 4, update: 3 });
+        assert.deepEqual(identities(scene), before);
+        assert.deepEqual(await preview(scene, GUIDE, "new"), { same: 1, replace: 6 });
+        await up(scene, GUIDE, "new");
+        assert.deepEqual(
+            cloud.ended,
+            NAMES.map((name) => ({ name, left: [] })),
+        );
+    });
+
+    it("stops at the first machine if a run without a preview adds triggers together with the image @long", async () => {
+        const scene = await settled(GUIDE.replace(FIXED_HOST, "host: privateIp"));
+        await assert.rejects(up(scene, GUIDE, "new"), /first `triggers`, but its machine was replaced|host key/);
+        assert.equal(cloud.ended.length, 1);
+        const reverted = GUIDE.replace('config.require("ami")', 'privateIp === addresses[0] ? "new" : "old"');
+        await scene.engine.refresh();
+        await up(scene, reverted, "old");
+        assert.deepEqual([scene.sim.memberNames().sort(), cloud.ended.length], [[...NAMES], 1]);
+    });
+
+    it("lets the dead machine of a node without triggers be replaced after a refresh @long", async () => {
+        const untied = GUIDE.replace(FIXED_HOST, 'host: privateIp, onUnreachable: "remove-from-cluster"');
+        const scene = await settled(untied);
+        const edited = untied.replace('config.require("ami")', 'privateIp === addresses[2] ? "new" : "old"');
+        await assert.rejects(preview(scene, edited, "old"), UNTIED);
+        scene.sim.getHost("c3").powerOff();
+        scene.sim.advance(120);
+        await scene.engine.refresh();
+        assert.equal((await preview(scene, edited, "old")).replace, 1);
+        // The first run finds the blank machine, and the second announces the rebuild.
+        for (const _ of [1, 2]) await up(scene, edited, "old");
+        assert.deepEqual(scene.sim.memberNames().sort(), [...NAMES]);
+    });
 
     it("takes them one after the other, in one up @long", async () => {
         const scene = await settled();
@@ -72,7 +130,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
         assert.deepEqual(await up(scene, COMPONENT, "new"), { same: 8 });
     });
 
-    it("stops after one removal without the chain or without a machine to be had, and goes on after that @long", async () => {
+    it("takes at most one controller out without the chain or without a machine to be had, and goes on after that @long", async () => {
         const chained = GUIDE.replace(FIXED_HOST, "host: instance.privateIp");
         assert.notEqual(chained, GUIDE);
         const scene = await settled(chained);
@@ -84,8 +142,8 @@ describeEngine("replacing machines that keep their addresses, with the program o
             () => undefined,
             (error: unknown) => String(error),
         );
-        if (refusal !== undefined) assert.match(refusal, /fewer than cluster\.minControllers \(2\)/);
-        assert.equal(seen.unavailableLimitFor, 1);
+        if (refusal !== undefined) assert.match(refusal, AT_ONCE);
+        assert.ok(seen.unavailableLimitFor <= 1);
         // It may be the last of the chain that is away, and the first one may not go before it is back.
         await up(scene, chained, "old");
         assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
@@ -102,18 +160,19 @@ describeEngine("replacing machines that keep their addresses, with the program o
         );
     });
 
-    it("stops after one removal where a node's inputs come from the one before @long", async () => {
+    it("removes nothing if a node's inputs come from the one before @long", async () => {
         const cascade = GUIDE.replace("[instance.id]", "[instance.id, ...before.map(({ id }) => id)]");
         assert.notEqual(cascade, GUIDE);
         const scene = await settled(cascade);
         const seen = watch(scene);
         // The engine takes out all that depend on the first, the last one first, before it makes any.
-        await assert.rejects(up(scene, cascade, "new"), /fewer than cluster\.minControllers \(2\)/);
-        assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
-        assert.deepEqual(cloud.ended, []);
-        await up(scene, cascade, "old");
-        assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
-        assert.equal(seen.unavailableLimitFor, 1);
+        for (const run of [preview, up]) await assert.rejects(run(scene, cascade, "new"), AT_ONCE);
+        const limited = cascade.replace("addresses, connection }", "addresses, connection, minControllers: 2 }");
+        await assert.rejects(
+            preview(scene, limited, "new"),
+            /0 controllers would be left, but cluster\.minControllers requires 2/,
+        );
+        assert.deepEqual([cloud.ended, seen.voters], [[], []]);
     });
 });
 

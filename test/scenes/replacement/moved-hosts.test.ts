@@ -166,7 +166,7 @@ describeScenes("a new `host` for the same machine", __filename, [
     },
     {
         title: "does not prevent a replacement that another input requires, and the advice for a lost address works",
-        start: START,
+        start: { ...START, all: { triggers: [0] } },
         async play(scene) {
             const nodes = "c1 c2 c3 w1";
             const withHosts = (hosts: Record<string, string>) => program(scene, { hosts, nodes });

@@ -78,7 +78,7 @@ const NEEDS: readonly Need[] = [
     },
     ...["--enable-cloud-provider=true", "--kubelet-extra-args=--cloud-provider=external"].map((flag) => ({
         title: `the cloud provider of ${flag}`,
-        start: { installedWith: onWorkers([flag]) },
+        start: { installedWith: onWorkers([flag]), all: { triggers: [0] } },
         use: (scene: Scene) => runCloudController(scene, "w1 w2"),
         refusal: /cloud-provider \(Node w\d has a providerID\)[^]*also change `triggers`/,
         isOn: (scene: Scene, name: string) => scene.node(name)?.spec?.["providerID"] !== undefined,
@@ -428,12 +428,15 @@ describeScenes("a node's undeclared settings", __filename, [
             runCloudController(scene, "w1 w2");
             const inputs = pasted(await scene.tryUp(workers("w3 w4")));
             assert.match(await scene.tryUp(workers("w3 w4", inputs)), /also change `triggers`/);
+            await scene.tryUp(workers("w3 w4", { ...inputs, triggers: [1] }));
             assert.deepEqual(scene.erased, []);
+            await scene.up(workers("w3 w4", { ...inputs, triggers: [2] }));
+            assert.deepEqual(scene.usable.sort(), ["w3", "w4"]);
         },
     },
     {
         title: "stop a delete-first replacement for a needed flag, in its preview, and not for a label",
-        start: { ...labelled, installedWith: onWorkers(["--enable-cloud-provider=true"]) },
+        start: { ...labelled, all: { triggers: [0] }, installedWith: onWorkers(["--enable-cloud-provider=true"]) },
         async play(scene) {
             await addIngress(scene);
             runCloudController(scene, "w1 w2");

@@ -112,7 +112,7 @@ describeScenes("an upgrade by another tool", __filename, [
     ...Object.entries({ added: { pools: { pool: "w1 w2" } }, replaced: { per: { w1: { triggers: ["1"] } } } }).map(
         ([change, edit]): SceneCase => ({
             title: `a worker is ${change} without a false refusal while the first controller is a minor version ahead`,
-            start: { ...THREE, pools: { pool: "w1" } },
+            start: { ...THREE, pools: { pool: "w1" }, all: { triggers: [0] } },
             async play(scene) {
                 await upgradeManually(scene, "c1", "v1.37.0+k0s.0");
                 const preview = (await scene.preview(edit)) + scene.warnings;

@@ -49,7 +49,7 @@ describeEngine("a key that was rotated", (start) => {
         const scene = await start(["w1"]);
         const { sim, engine, program } = scene;
         sim.addJoinedNode("w1", "worker");
-        await engine.up(program([], ["w1"]));
+        await engine.up(program([], ["w1"], { triggers: ["old"] }));
         sim.rotateKey();
         await assert.rejects(engine.destroy(), /authentication failed for user root[^]*rotating-keys\.md/);
         assert.equal((await engine.outputsOf("w1"))["status"], "ready");

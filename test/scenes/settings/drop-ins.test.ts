@@ -5,7 +5,7 @@ import { resetHost } from "../../world/sim/scripts/k0s";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
-const start = { cp: "c1", pools: { pool: "w1 w2" } };
+const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { triggers: [0] } };
 const TYPO = "[debug]\npassword = hunter2\n";
 const LEGACY_REGISTRY =
     'version = 2\n[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/containerd/certs.d"\n';

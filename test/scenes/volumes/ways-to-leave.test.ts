@@ -152,7 +152,11 @@ const WAYS: Record<string, Way> = {
         leave: async ({ stack }) => (await stack.deleteForMachineReplacement("pool-n1"))[0]?.error?.message ?? "",
     },
     "up --replace": { leave: (scene) => scene.tryUp({}, { replaces: ["pool-n1"] }), outcomes: KEPT },
-    "new triggers": { leave: (scene) => scene.tryUp({ per: { w1: { triggers: [1] } } }), outcomes: KEPT },
+    "new triggers": {
+        start: { per: { w1: { triggers: [0] } } },
+        leave: (scene) => scene.tryUp({ per: { w1: { triggers: [1] } } }),
+        outcomes: KEPT,
+    },
     "a rebuild": { leave: rebuild, outcomes: KEPT },
     "a rebuild under TopoLVM": { app: { volume: "topolvm" }, leave: rebuild, outcomes: KEPT },
     "the replacement of a NotReady node": {

@@ -52,8 +52,8 @@ describeOnOwnLab('mistaken edits to a single-controller cluster with onDestroy: 
     function program({ controlPlane, pool, ...names }: Edit = {}): PulumiFn {
         return bootstrapProgram(k0s, {
             ...names,
-            controlPlane: { hosts: [c1.address], onDestroy: "reset", ...controlPlane },
-            pool: { hosts: [w1.address], labels: { zone: "a" }, maxUnavailable: 1, ...pool },
+            controlPlane: { hosts: [c1.address], onDestroy: "reset", triggers: [1], ...controlPlane },
+            pool: { hosts: [w1.address], labels: { zone: "a" }, maxUnavailable: 1, triggers: [1], ...pool },
         });
     }
 

@@ -203,10 +203,10 @@ async function withRefusedEdits(checks: Checks): Promise<void> {
     await assertRefused("still-declared");
     await checks.expect("still-declared", { workstation: [/ renamed +create/, / w1 +delete/, /URN: \S+::w1$/m] });
 
-    const workerInputs = { triggers: [2], preflight: { ...PREFLIGHT, minDiskMiB: 10 ** 9 } };
+    const workerInputs = { dataDir: "/srv/k0s", preflight: { ...PREFLIGHT, minDiskMiB: 10 ** 9 } };
     await lab.saveProgram({ controllers: [c2, c3], workers: [w1], workerInputs });
     await assertRefused("replacement-refused");
-    await checks.expect("replacement-refused", { workstation: [/WorkerNode: \(replace\)/, /[+~] triggers/] });
+    await checks.expect("replacement-refused", { workstation: [/WorkerNode: \(replace\)/, /[+~] dataDir/] });
 }
 
 /** MKE itself does not run in the lab, so this creates its MkeConfig, and labels one Node with an older version. */

@@ -79,7 +79,7 @@ export function initialComponent(
 ): ComponentSpec {
     const machines = cluster.running.filter(kind === "controlPlane" ? isControllerName : isWorkerName);
     const hosts = machines.map((machine, index) => ({ key: `n${index + 1}`, machine }));
-    return { name: COMPONENT_NAMES[kind], namesResourcesByKey, hosts, installation: {} };
+    return { name: COMPONENT_NAMES[kind], namesResourcesByKey, hosts, installation: { triggers: ["first"] } };
 }
 
 export function editComponent(program: ProgramSpec, kind: ComponentKind, change: Partial<ComponentSpec>): ProgramSpec {

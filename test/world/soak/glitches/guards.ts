@@ -90,7 +90,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /"w3" did not join/,
     },
     "delete-first": {
-        start: TWO_WORKERS,
+        start: { ...TWO_WORKERS, per: { w1: { triggers: [0] } } },
         edit: { per: { w1: { triggers: [1], k0s: { version: "v1.37.1+k0s.0" } } } },
         refusal: /its successor could not join/,
     },
@@ -98,6 +98,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         start: {
             ...workers("w1 w2", { timeouts: { ready: 60, api: 70, lock: 60 }, preflight: { maxNotReadyWorkers: 1 } }),
             args: { pool: ONE_AT_A_TIME },
+            per: { w1: { triggers: [0] } },
         },
         prepare({ sim, stack }) {
             // Only another stack's broken node uses up the limit.
