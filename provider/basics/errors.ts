@@ -98,7 +98,10 @@ export const OUTAGE = [...UNREACHABLE, ...API_UNAVAILABLE] as const;
 export const MAY_PASS = [...OUTAGE, "timeout"] as const;
 /** A check that fails like this has reached no verdict. */
 export const INCONCLUSIVE = [...MAY_PASS, "no-access", "host-key", "lock", "cancelled", "engine-gone"] as const;
-export const REFUSAL = ["refused", "host-changed", "cancelled"] as const;
+/** No listed host is a controller, and neither the program nor the state names a cluster. */
+export const NO_CLUSTER = ["no-cluster", "secret-hosts"] as const;
+const NO_HELPER = [...NO_CLUSTER, "cluster-gone", "lone-controller", "other-cluster"] as const;
+export const REFUSAL = ["refused", "host-changed", "cancelled", ...NO_HELPER] as const;
 
 /** The table under "Failures" in docs/development/architecture.md states what each kind proves. */
 export type FailureKind =
@@ -303,6 +306,11 @@ export function isTransient(error: unknown): error is MkeError {
 export function findHardenedHostError(error: unknown): MkeError | undefined {
     if (error instanceof MkeError && error.details.isHardened) return error;
     return error instanceof Error ? findHardenedHostError(error.cause) : undefined;
+}
+
+/** The error whose advice makes a running controller usable: it lacks only a file, or a setting of sshd. */
+export function findRepairableError(error: unknown): MkeError | undefined {
+    return error instanceof MissingCredentialsError ? error : findHardenedHostError(error);
 }
 
 export function isDropped(error: unknown): error is Failure<"dropped"> {

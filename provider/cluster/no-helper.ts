@@ -11,10 +11,11 @@ import {
     adviceText,
     ConnectionError,
     findHardenedHostError,
+    findRepairableError,
     isFailure,
     MAY_PASS,
-    MissingCredentialsError,
     type MkeError,
+    type NO_CLUSTER,
     reasonOf,
     RefusedError,
     UNREACHABLE,
@@ -49,6 +50,8 @@ const PIN_NEW_CA_ADVICE =
  * advice also says what to do if k0s cannot be started there.
  */
 export class LoneControllerError extends RefusedError {
+    override readonly kind = "lone-controller";
+
     constructor(host: string, cause: unknown) {
         super({
             stage: FIND_HELPER_STAGE,
@@ -64,6 +67,8 @@ export class LoneControllerError extends RefusedError {
 
 /** The target is the only listed controller, and serves a different cluster than the node belongs to. */
 export class OtherClusterError extends RefusedError {
+    override readonly kind = "other-cluster";
+
     constructor(host: string, cause: Error) {
         const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
         const advice = cause instanceof CandidateWithOtherCa ? PIN_NEW_CA_ADVICE : undefined;
@@ -71,14 +76,19 @@ export class OtherClusterError extends RefusedError {
     }
 }
 
-/** No listed host is a controller, and neither the program nor the state names a cluster. */
-export class NoClusterError extends RefusedError {}
+export class NoClusterError extends RefusedError {
+    override readonly kind: (typeof NO_CLUSTER)[number] = "no-cluster";
+}
 
 /** The state has controllers, but their addresses are secret. */
-export class SecretHostsError extends NoClusterError {}
+export class SecretHostsError extends NoClusterError {
+    override readonly kind = "secret-hosts";
+}
 
 /** No listed host is a controller, but the program or the state names a cluster. */
-export class ClusterNotFoundError extends RefusedError {}
+export class ClusterNotFoundError extends RefusedError {
+    override readonly kind = "cluster-gone";
+}
 
 /** A candidate that cannot be the helper, with the reason. */
 export interface SkippedCandidate extends ControllerState {
@@ -118,7 +128,7 @@ export interface SkippedCandidate extends ControllerState {
 export function toSkippedCandidate(host: string, error: unknown, facts?: HostFacts): SkippedCandidate {
     const isK0sUnresponsive = error instanceof K0sUnresponsive || isFailure(error, "port-closed");
     const isDown =
-        isK0sUnresponsive || [NoLeader, NeverJoined, NotInstalled].some((errorClass) => error instanceof errorClass);
+        isK0sUnresponsive || error instanceof NoLeader || error instanceof NeverJoined || error instanceof NotInstalled;
     // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
     let condition: ControllerCondition | undefined;
     if (facts === undefined) condition = conditionFromError(error);
@@ -153,7 +163,7 @@ function isServerError(error: unknown): boolean {
 /** Undefined unless k0s runs, and only a file or sshd's configuration keeps the controller from being used. */
 export function repairAdviceOf(error: unknown): string | undefined {
     if (error instanceof InvalidYaml) return error.advice;
-    return (error instanceof MissingCredentialsError ? error : findHardenedHostError(error))?.diagnosis.advice;
+    return findRepairableError(error)?.diagnosis.advice;
 }
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {

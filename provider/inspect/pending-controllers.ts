@@ -2,8 +2,7 @@
  * A program can declare controller c1 and also query c1's cluster, for example with `getKubeconfig`. In the first
  * preview the query fails, because c1 is not a controller yet. This file recognises such expected failures.
  */
-import { isFailure, type MkeError, NO_CONNECTION } from "../basics/errors";
-import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
+import { isFailure, type MkeError, NO_CLUSTER, NO_CONNECTION } from "../basics/errors";
 import { listedHostsOf } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
 import { type RawObject, stringify } from "../model/raw-object";
@@ -24,7 +23,7 @@ export function isPendingControllerError(
 ): boolean {
     const listedHosts = listedHostsOf(args["cluster"]).map(stringify);
     if (!haveCommonAddress(listedHosts, controllers)) return false;
-    // Both errors mean that none of the listed hosts is a controller.
-    const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
+    // These kinds mean that none of the listed hosts is a controller.
+    const isClusterMissing = isFailure(error, NO_CLUSTER, "cluster-gone");
     return isClusterMissing || (mayCreateMachines && isFailure(error, NO_CONNECTION));
 }

@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { isFailure, RefusedError } from "../../basics/errors";
+import { isFailure, NO_CLUSTER, RefusedError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
 import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/join/bootstrap";
 import { expandControllers } from "../../inputs/controllers";
 import { withUnlimitedDials } from "../../inputs/machine-defaults";
@@ -96,7 +95,7 @@ async function bootstrapOrJoin(
 /** If a node of a component with `bootstrap: true` found no cluster, explains why none was created. */
 function explainNotBootstrapped({ urn }: BootstrapTicket, inputs: NodeInputs, error: unknown): unknown {
     const existingClusterReason = describeDeclaredCluster(inputs);
-    const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
+    const isClusterMissing = isFailure(error, NO_CLUSTER, "cluster-gone");
     if (!isClusterMissing) return error;
     const reason =
         existingClusterReason ?? "this host holds no bootstrap ticket: a stack creates its cluster only once";

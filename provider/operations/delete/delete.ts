@@ -21,7 +21,6 @@ import {
 import { bestEffort } from "../../basics/best-effort";
 import { withNextStep } from "../../basics/next-step";
 import { inRetryScope } from "../../basics/retry-scope";
-import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import { refuseUnpermittedEnd } from "../../decide/removal/cluster-end";
@@ -138,7 +137,7 @@ async function reconcileDelete(node: NodeToDelete): Promise<void> {
     try {
         await reconcile(node, deleteTask(node));
     } catch (error) {
-        if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
+        if (isFailure(error, "cluster-gone") && (await wasResetByClusterDestroy(node))) return;
         // `deleteTask` sets `blockingMemberIds` with every plan. A plan exists only if the cluster was reachable.
         const hasPlanned = node.blockingMemberIds !== undefined;
         const isClusterUnreachable = !hasPlanned && isFailure(error, UNREACHABLE);

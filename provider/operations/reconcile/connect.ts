@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { isFailure, MAY_PASS } from "../../basics/errors";
+import { isFailure, MAY_PASS, NO_CLUSTER } from "../../basics/errors";
 import { withoutWaiting } from "../../basics/retry-scope";
-import { isBriefOutage, LoneControllerError, NoClusterError, SecretHostsError } from "../../cluster/no-helper";
+import { isBriefOutage } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
 import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
 import { recoverLoneController } from "./lone-controller";
@@ -60,8 +60,8 @@ export async function connectOrRequestRetry<T>(
             .map(({ host }) => host)
             .filter((host) => host !== inputs.host);
         const isTooEarly =
-            (mayLearnOfCluster && error instanceof NoClusterError) ||
-            (mayLearnSecretHosts && error instanceof SecretHostsError);
+            (mayLearnOfCluster && isFailure(error, NO_CLUSTER)) ||
+            (mayLearnSecretHosts && isFailure(error, "secret-hosts"));
         if (isTooEarly || (purpose === "change" && run.inFlight.hasClaimed(otherControllers)))
             return { retryReason: "helper-joins", error, beforeRetry: () => sleep(JOIN_RETRY_MS, undefined) };
         // Suppose that the run removes the last two controllers, c1 and c2. The removal of c1 may start while c2 is
@@ -79,7 +79,7 @@ export async function connectOrRequestRetry<T>(
         // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
         // with the program's current credentials if they differ.
         const mayHaveStaleCredentials =
-            purpose === "change" && !isFailure(error, MAY_PASS) && !(error instanceof LoneControllerError);
+            purpose === "change" && !isFailure(error, MAY_PASS) && !isFailure(error, "lone-controller");
         if (
             mayHaveStaleCredentials &&
             !isDeepStrictEqual(candidates, listHelperCandidates({ ...node, usesCurrentCredentials: true }, clusterId))
@@ -87,11 +87,11 @@ export async function connectOrRequestRetry<T>(
             node.usesCurrentCredentials = true;
             return { retryReason: "stored-login", error };
         }
-        // `LoneControllerError` means that this node is the only controller, and that SSH works but the cluster does
+        // "lone-controller" means that this node is the only controller, and that SSH works but the cluster does
         // not respond. Starting k0s may help, but is safe only if the host is still the node in the Pulumi state.
         // Checking that needs `token`, the random ID that the resource's create saved in the state and on the host.
         const { token } = state;
-        if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
+        if (!isFailure(error, "lone-controller") || purpose === "read" || node.isNew || token === undefined)
             throw error;
         // `clusterPinsOf` returns the expected cluster ID and CA fingerprint.
         return recoverLoneController(node, { ...state, ...clusterPinsOf(node), token }, error, abandon);

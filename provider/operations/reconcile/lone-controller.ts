@@ -1,7 +1,7 @@
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { reasonOf, RefusedError } from "../../basics/errors";
-import { LoneControllerError, repairAdviceOf } from "../../cluster/no-helper";
+import { isFailure, type MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { repairAdviceOf } from "../../cluster/no-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
@@ -27,7 +27,7 @@ import { requireStartable } from "../../stages/service/require-startable";
 export async function recoverLoneController<T>(
     node: ManagedNode,
     storedController: StoredController,
-    error: LoneControllerError,
+    error: MkeError,
     abandon: AbandonClusterHandler<T> | undefined,
 ): Promise<RoundOutcome<T>> {
     if (repairAdviceOf(error.cause) !== undefined) throw error;
@@ -63,7 +63,7 @@ const waitUntilUsable = stage(
     async (_: HostContext, node: ManagedNode, deadline: Deadline) => {
         const poll = (): Promise<PollResult<true>> =>
             withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
-                if (error instanceof LoneControllerError) return { pendingReason: reasonOf(error) };
+                if (isFailure(error, "lone-controller")) return { pendingReason: reasonOf(error) };
                 throw error;
             });
         await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, poll });
