@@ -14,17 +14,25 @@ export class AlgorithmOffers {
     };
 
     /** If the handshake failed for lack of a common algorithm, describes what each side offered. */
-    describeMismatch(message: string): { readonly what: string; readonly setting: string } | undefined {
+    describeMismatch(message: string): AlgorithmMismatch | undefined {
         const kind = ALGORITHM_KINDS.find(({ failure }) => failure.test(message));
         if (kind === undefined) return undefined;
         const [hostAlgorithms, clientAlgorithms] = ["remote", "local"].map((side) =>
             formatAlgorithms(this.lists.get(`${side} ${kind.offer}`)),
         );
         return {
-            what: `no matching ${kind.name}: the host offers ${hostAlgorithms}; pulumi-mke supports ${clientAlgorithms}`,
+            what: `no matching ${kind.name}: the host offers ${hostAlgorithms}`,
+            evidence: `pulumi-mke supports ${clientAlgorithms}`,
             setting: kind.setting,
         };
     }
+}
+
+export interface AlgorithmMismatch {
+    readonly what: string;
+    readonly evidence: string;
+    /** The keyword in sshd_config. */
+    readonly setting: string;
 }
 
 const OFFER_LINE = /^Handshake: \((?<side>local|remote)\) (?<what>[^:]+): (?<names>.*)$/;

@@ -11,7 +11,7 @@ import {
 import { firstLine } from "../../basics/text";
 import { AGENT_LABEL, type Credentials, KEY_VARIABLE, type ResolvedSettings } from "./credentials";
 import { LateKeyError } from "./late-authorized-key";
-import { AlgorithmOffers } from "./algorithm-offers";
+import { type AlgorithmMismatch, AlgorithmOffers } from "./algorithm-offers";
 import { ProxyError } from "./openssh/proxy";
 import { configError } from "./openssh/tool";
 import { InteractivePrompts } from "./interactive-prompts";
@@ -164,11 +164,9 @@ export class DialFailureDiagnoser {
     }
 
     /** Another attempt cannot help, because the offered algorithms will not change. */
-    private algorithmMismatchError(
-        { what, setting }: { what: string; setting: string },
-        cause: Error,
-    ): ConnectionError {
+    private algorithmMismatchError({ what, evidence, setting }: AlgorithmMismatch, cause: Error): ConnectionError {
         return this.connectionError(what, {
+            output: evidence,
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             kind: "no-access",
             cause,
