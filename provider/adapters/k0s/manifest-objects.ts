@@ -2,10 +2,11 @@ import { apiGroupOf, type ObjectId } from "../../model/machine/manifest-files";
 import { isList, objectOrEmpty, stringify } from "../../model/raw-object";
 import { parseYamlText, YamlSyntaxError } from "../local/yaml-text";
 
-/** The objects that a manifest describes. Undefined if it cannot be parsed. */
+/** The objects that a manifest describes. Undefined if it cannot be parsed here, although k0s may still apply it. */
 export function parseManifestObjects(content: Buffer): ObjectId[] | undefined {
     try {
-        return parseYamlText(content.toString("utf8")).flatMap(({ verbatim }) => objectsIn(verbatim));
+        const documents = parseYamlText(content.toString("utf8"), { allowsDuplicateKeys: true });
+        return documents.flatMap(({ verbatim }) => objectsIn(verbatim));
     } catch (error) {
         if (error instanceof YamlSyntaxError) return undefined;
         throw error;

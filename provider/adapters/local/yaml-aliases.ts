@@ -12,11 +12,11 @@ interface ExpandedSize {
 }
 
 /**
- * Replaces each alias with the node it refers to, and rejects duplicate keys, in one pass. The `yaml` library takes
+ * Replaces each alias with the node it refers to, and by default rejects duplicate keys, in one pass. The `yaml` library takes
  * quadratic time for both, and reports a bad alias without its position. `MAX_VALUES` applies to the whole file, so
  * `priorValueCount` is the number of values in its earlier documents, and the result is the new total.
  */
-export function inlineAliases(document: Document, priorValueCount: number): number {
+export function inlineAliases(document: Document, priorValueCount: number, allowsDuplicateKeys = false): number {
     const anchors = new Map<string, Node>();
     // An anchored node is measured once. Each alias to it then adds that size, without visiting the node again.
     const sizeByNode = new Map<Node, ExpandedSize>();
@@ -52,7 +52,7 @@ export function inlineAliases(document: Document, priorValueCount: number): numb
         if (isScalar(node)) size.values += Math.floor((node.source?.length ?? 0) / CHARACTERS_PER_VALUE);
         if (isSeq(node)) node.items = node.items.map(inlineChild);
         if (isMap(node)) {
-            rejectDuplicateKeys(node);
+            if (!allowsDuplicateKeys) rejectDuplicateKeys(node);
             for (const pair of node.items) {
                 [pair.key, pair.value] = [inlineChild(pair.key), inlineChild(pair.value)];
                 const isBadMerge = isMergeKey(pair.key) && !mergeSources(pair.value).every(isMap);

@@ -40,8 +40,8 @@ export class YamlSyntaxError extends Error {
     }
 }
 
-/** All documents of a text; throws a YamlSyntaxError. JSON is YAML too. */
-export function parseYamlText(text: string): readonly YamlDocument[] {
+/** All documents of a text; throws a YamlSyntaxError. JSON is YAML too. Of duplicate keys, the last one counts. */
+export function parseYamlText(text: string, { allowsDuplicateKeys = false } = {}): readonly YamlDocument[] {
     const lineCounter = new LineCounter();
     const positionAt = (offset: number): TextPosition => {
         const { line, col } = lineCounter.linePos(offset);
@@ -52,7 +52,7 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
         return parseYamlDocuments(text, { lineCounter, merge: true, uniqueKeys: false }).map((document) => {
             const [error] = document.errors;
             if (error !== undefined) throw error;
-            valueCount = inlineAliases(document, valueCount);
+            valueCount = inlineAliases(document, valueCount, allowsDuplicateKeys);
             const value = toPlainValue(document);
             resetScalarsToSourceText(document.contents);
             return {

@@ -6,6 +6,7 @@ import {
     copiesOf,
     type EntryOrigin,
     except,
+    hasUnreadableFile,
     isAdministrators,
     type ObjectEvidence,
     objectsIn,
@@ -21,9 +22,10 @@ import {
  * - "undecided": it stays, because a controller that this run cannot see may have one.
  * - "released": it stays, because it is older than its entry.
  * - "unrecorded": it stays, because it may be older than its entry, and its objects hold data.
+ * - "unreadable": it stays, because it cannot be parsed, and may hold objects that are older than its entry.
  * - "deleted": it is deleted from every controller.
  */
-export type Fate = "declared" | "undecided" | "released" | "unrecorded" | "deleted";
+export type Fate = "declared" | "undecided" | "released" | "unrecorded" | "unreadable" | "deleted";
 
 const sha256Of = ({ sha256 }: StackFile): string => sha256;
 
@@ -54,12 +56,13 @@ export function originOf(facts: StackFacts, evidence: ObjectEvidence, name: stri
     return isOurs ? undefined : "adopted";
 }
 
-/** Whether a new or edited entry adds an object to its manifest that exists already. */
+/** Whether a new or edited entry may add an object to its manifest that exists already. */
 function takesOverObjects(facts: StackFacts, evidence: ObjectEvidence, name: string): boolean {
     const sha256 = facts.declared[name];
     const isUnchanged = name in facts.origins && facts.previouslyDeclared[name] === sha256;
     if (sha256 === undefined || isUnchanged) return false;
     const ownVersions = versionsOf(facts, name).filter(({ source }) => source !== "found");
+    if (hasUnreadableFile(evidence, [sha256])) return !ownVersions.map(sha256Of).includes(sha256);
     const added = except(objectsIn(evidence, [sha256]), objectsIn(evidence, ownVersions.map(sha256Of)));
     return among(added, [...evidence.live, ...evidence.existing]).length > 0;
 }
@@ -72,8 +75,12 @@ export function fateOf(facts: StackFacts, evidence: ObjectEvidence, name: string
     const objects = objectsOfManifest(facts, evidence, name);
     // After a rename, the old file would only compete with the new one.
     const isRenamed = objects.length > 0 && except(objects, evidence.declared.here).length === 0;
+    if (isRenamed) return "deleted";
+    // A file that k0s cannot parse either blocks its whole stack, so it is deleted if it keeps no object.
+    if (hasUnreadableFile(evidence, versions.map(sha256Of)))
+        return objects.length === 0 && versions.every(({ source }) => source !== "found") ? "deleted" : "unreadable";
     const origin = originOf(facts, evidence, name);
-    if (isRenamed || origin === "created") return "deleted";
+    if (origin === "created") return "deleted";
     if (origin === "adopted") return "released";
     return objects.some(holdsData) ? "unrecorded" : "deleted";
 }

@@ -15,6 +15,7 @@ const STACK_LABEL = "k0s.k0sproject.io/stack";
 const REASONS_TO_STAY: Readonly<Record<Exclude<Fate, "declared" | "undecided" | "deleted">, string>> = {
     released: "the file or one of its objects existed before its entry",
     unrecorded: "an earlier release has written it, and its objects hold data",
+    unreadable: "it cannot be parsed, so it may hold objects that existed before its entry",
 };
 
 export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails, "stage"> | undefined {

@@ -2,7 +2,6 @@
 import type { ObjectId } from "../../model/machine/manifest-files";
 import { listDeleted, type StackPlan } from "./plan-stack";
 import {
-    among,
     type Checksums,
     checksumsOf,
     copiesOf,
@@ -10,6 +9,7 @@ import {
     isAdministrators,
     leaderCopyOf,
     listDifferences,
+    liveObjectsIn,
     type ObjectEvidence,
     objectsIn,
     type StackFacts,
@@ -56,9 +56,11 @@ export function findLostInElection(
     { facts, evidence, plan }: PlannedStack,
     files: Checksums,
 ): Record<string, ObjectId[]> {
-    const accountedFor = objectsIn(evidence, [...Object.values(files), ...plan.superseded]);
-    const lost = Object.entries(without(checksumsOf(leaderCopyOf(facts)), listDeleted(plan))).map(
-        ([name, sha256]) => [name, except(among(evidence.live, objectsIn(evidence, [sha256])), accountedFor)] as const,
+    const checksums = [...Object.values(files), ...plan.superseded];
+    const accountedFor = objectsIn(evidence, checksums);
+    const omitted = checksumsOf(leaderCopyOf(facts), ({ sha256 }) => !checksums.includes(sha256));
+    const lost = Object.entries(without(omitted, listDeleted(plan))).map(
+        ([name, sha256]) => [name, except(liveObjectsIn(evidence, [sha256]), accountedFor)] as const,
     );
     return Object.fromEntries(lost.filter(([, objects]) => objects.length > 0));
 }

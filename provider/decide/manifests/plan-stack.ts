@@ -48,6 +48,7 @@ export const NO_EVIDENCE: ObjectEvidence = {
     existing: [],
     bySha256: new Map(),
     declared: { here: [], elsewhere: [] },
+    mentioned: [],
 };
 
 /** True if all copies equal the leader's, and the program changes none of their files. No object is at stake then. */
@@ -130,7 +131,7 @@ function listRetired(facts: StackFacts, { live, existing }: ObjectEvidence): str
 function findEndangered(facts: StackFacts, evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
     const leader = leaderCopyOf(facts);
     const coversLeader = leader && Object.values(leader.files).every(({ sha256 }) => checksums.includes(sha256));
-    return coversLeader === true || facts.isSharedWithK0s ? [] : findLacking(evidence, checksums);
+    return coversLeader === true || facts.isSharedWithK0s ? [] : findLacking(facts, evidence, checksums);
 }
 
 /**
@@ -150,7 +151,7 @@ function findMoved(
         among(evidence.live, objectsKeptBy(facts, evidence, [...superseded, ...droppedSums])),
         objectsIn(evidence, Object.values(without(files, dropped))),
     );
-    return among(leaving, [...evidence.declared.here, ...evidence.declared.elsewhere]);
+    return among(leaving, [...evidence.declared.here, ...evidence.declared.elsewhere, ...evidence.mentioned]);
 }
 
 /** A running controller whose copy was already incomplete may still change its other stacks and files. */

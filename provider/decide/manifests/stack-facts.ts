@@ -51,10 +51,12 @@ export interface ObjectEvidence {
     readonly live: readonly ObjectId[];
     /** The other objects of the stack's files that exist, or that could not be looked up. */
     readonly existing: readonly StackObject[];
-    /** The objects in each file, by checksum. Undefined for an invalid file, with which k0s deletes nothing. */
+    /** The objects in each file, by checksum. Undefined for an unreadable file, which may hold any object or none. */
     readonly bySha256: ReadonlyMap<string, readonly ObjectId[] | undefined>;
     /** The objects in the target's `files` input, and in that of the other controllers, whatever their stack. */
     readonly declared: Readonly<Record<"here" | "elsewhere", readonly ObjectId[]>>;
+    /** The live objects whose name occurs in an unreadable manifest that the program declares for another stack. */
+    readonly mentioned: readonly ObjectId[];
 }
 
 export function copiesOf({ own, others }: Pick<StackFacts, "own" | "others">): StackCopy[] {
@@ -103,17 +105,17 @@ export function objectsIn({ bySha256 }: ObjectEvidence, checksums: readonly stri
 }
 
 /**
- * The objects that k0s deletes together with these files. It applies no stack that has an invalid file, so the objects
- * of that file's last valid version are still live, although no file describes them.
+ * The objects that k0s deletes together with these files. An unreadable file keeps the live objects that no other file
+ * describes: k0s has either read it, or has not pruned the stack since the file's last valid version.
  */
 export function objectsKeptBy(facts: StackFacts, evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
     const objects = objectsIn(evidence, checksums);
-    if (!hasInvalidFile(evidence, checksums)) return objects;
+    if (!hasUnreadableFile(evidence, checksums)) return objects;
     const present = copiesOf(facts).flatMap((copy) => Object.values(checksumsOf(copy)));
     return [...objects, ...except(evidence.live, objectsIn(evidence, present))];
 }
 
-function hasInvalidFile({ bySha256 }: ObjectEvidence, checksums: readonly string[]): boolean {
+export function hasUnreadableFile({ bySha256 }: ObjectEvidence, checksums: readonly string[]): boolean {
     return checksums.some((sha256) => bySha256.get(sha256) === undefined);
 }
 
@@ -126,7 +128,22 @@ export function except<T extends ObjectId>(objects: readonly T[], others: readon
     return objects.filter((object) => !others.some((other) => isSameObject(object, other)));
 }
 
-/** The live objects that k0s would delete if its leader had these files. */
-export function findLacking(evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
-    return hasInvalidFile(evidence, checksums) ? [] : except(evidence.live, objectsIn(evidence, checksums));
+/** The live objects that these files may hold. */
+export function liveObjectsIn(evidence: ObjectEvidence, checksums: readonly string[]): readonly ObjectId[] {
+    return hasUnreadableFile(evidence, checksums)
+        ? evidence.live
+        : among(evidence.live, objectsIn(evidence, checksums));
+}
+
+/**
+ * The live objects that k0s may delete if its leader had these files. An unreadable file that is applied already may hold
+ * any of them, so only the objects of the other applied files are at stake then.
+ */
+export function findLacking(facts: StackFacts, evidence: ObjectEvidence, checksums: readonly string[]): ObjectId[] {
+    const leader = leaderCopyOf(facts);
+    const applied = (leader ? [leader] : copiesOf(facts)).flatMap((copy) => Object.values(checksumsOf(copy)));
+    const kept = applied.filter((sha256) => checksums.includes(sha256));
+    const omitted = applied.filter((sha256) => !checksums.includes(sha256));
+    const atStake = hasUnreadableFile(evidence, kept) ? liveObjectsIn(evidence, omitted) : evidence.live;
+    return except(atStake, objectsIn(evidence, checksums));
 }

@@ -41,7 +41,7 @@ export class ManifestContents {
         return content;
     }
 
-    /** Undefined for an invalid file. */
+    /** Undefined for an unreadable file. */
     async objectsIn(sha256: string): Promise<readonly ObjectId[] | undefined> {
         if (!this.objects.has(sha256)) this.objects.set(sha256, parseManifestObjects(await this.read(sha256)));
         return this.objects.get(sha256);

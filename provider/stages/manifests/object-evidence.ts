@@ -8,7 +8,7 @@ import {
     type ObjectEvidence,
     type StackFacts,
 } from "../../decide/manifests/stack-facts";
-import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
+import { type ObjectId, type StackObject, stackOf } from "../../model/machine/manifest-files";
 import type { ManifestContents } from "./manifest-contents";
 
 /** `inputs` has the manifests in the `files` input of the target, and of the other controllers. */
@@ -34,8 +34,22 @@ export function createEvidenceReader(
                 here: await listObjects(contents, inputs.here),
                 elsewhere: await listObjects(contents, inputs.elsewhere),
             },
+            mentioned: await listMentioned(contents, [...inputs.here, ...inputs.elsewhere], facts.name, live),
         };
     };
+}
+
+async function listMentioned(
+    contents: ManifestContents,
+    inputs: readonly Checksums[],
+    stack: string,
+    live: readonly ObjectId[],
+): Promise<ObjectId[]> {
+    const unreadable: Buffer[] = [];
+    for (const [name, sha256] of inputs.flatMap((checksums) => Object.entries(checksums)))
+        if (stackOf(name) !== stack && (await contents.objectsIn(sha256)) === undefined)
+            unreadable.push(await contents.read(sha256));
+    return live.filter(({ name }) => unreadable.some((content) => content.includes(name)));
 }
 
 async function listObjects(contents: ManifestContents, inputs: readonly Checksums[]): Promise<ObjectId[]> {

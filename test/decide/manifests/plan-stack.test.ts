@@ -134,10 +134,24 @@ describe("the plan of a stack", () => {
             { a: "x" },
         ],
         [
-            "accepts an invalid file, with which k0s prunes nothing",
+            "does not count on a new unreadable file for a live object",
             { declared: { a: "invalid" } },
             "x",
             { a: "invalid" },
+            "x",
+        ],
+        [
+            "copies an unreadable file that all copies have, even without a leader",
+            { others: [copy({ a: "invalid" }), copy({ a: "invalid" })] },
+            "x",
+            { a: "invalid" },
+        ],
+        [
+            "does not let another unreadable version stand in for the leader's",
+            { own: copy({ a: "other" }), others: [leader({ a: "invalid" })] },
+            "x",
+            { a: "other" },
+            "x",
         ],
     ];
     for (const [title, facts, live, files, lacking = ""] of CASES)

@@ -20,6 +20,11 @@ const RELEASED = /warning.*platform\/shop.yaml is released from `files`, and sta
 const ORIGINS = "pulumi-mke/manifests";
 const SETTINGS = "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: settings, namespace: default }\n";
 const INVALID = `${namespaces("shop")}labels: [\n`;
+/** Manifests that k0s applies, although they are not valid YAML. */
+const REPEATED_KEY = `${namespaces("shop", "tools")}kind: Namespace\n`;
+const JSON_STREAM = ["shop", "tools"]
+    .map((name) => JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name } }))
+    .join("\n");
 const NO_DNS = ["--disable-components=coredns"];
 
 const withFile = (manifest: string, content: string) => ({ files: { [manifestPath(manifest)]: { content } } });
@@ -118,7 +123,7 @@ describeScenes("the objects of manifests", __filename, [
         },
     ),
     withStacks(
-        "an invalid manifest keeps the objects of its last valid version from a move, and names them",
+        "an invalid manifest keeps the objects of its last valid version from a move, and is released",
         async (scene, stacks) => {
             await breakShop(scene);
             assert.match(
@@ -127,12 +132,44 @@ describeScenes("the objects of manifests", __filename, [
             );
             assert.deepEqual(stacks.pruned, []);
             await scene.up();
-            assert.match(
-                scene.log.join("\n"),
-                /warning: k0s DELETES the objects of .*\n +They include.*: Namespace shop$/m,
-            );
+            assert.match(scene.warnings, /shop.yaml is released.*\s+it cannot be parsed/);
+            writeManifest(scene.sim, ALL, "platform/shop");
         },
     ),
+    withStacks("the revert of a new invalid manifest deletes it, which unblocks its stack", async (scene) => {
+        await scene.up({ plane: withFile("platform/shop", INVALID) });
+        await scene.up();
+        assert.deepEqual(filesOn(scene, "c1"), []);
+    }),
+    ...Object.entries({ "a repeated key": REPEATED_KEY, "a stream of JSON": JSON_STREAM }).flatMap(([form, text]) => [
+        withStacks(`the leader hands over its version of a manifest with ${form}`, async (scene, stacks) => {
+            writeManifest(scene.sim, ALL, "platform/shop");
+            writeManifest(scene.sim, "c1", "platform/shop", text);
+            await scene.wait(5);
+            await scene.up({ cp: "c2 c3 c4" });
+            await scene.wait(30);
+            assert.deepEqual(stacks.objectsOf("platform"), ["Namespace/shop", "Namespace/tools"]);
+        }),
+        withStacks(`a revert keeps the older namespace of a manifest with ${form}`, async (scene, stacks) => {
+            scene.sim.cluster.store.create(RESOURCES.namespaces, { metadata: { name: "tools" } });
+            await scene.up({ plane: withFile("platform/shop", text) });
+            await scene.wait(5);
+            await scene.up();
+            await scene.wait(5);
+            assert.match(scene.warnings, RELEASED);
+            assert.deepEqual(stacks.objectsOf("platform"), ["Namespace/shop", "Namespace/tools"]);
+        }),
+    ]),
+    withStacks("an object moves to another stack's unreadable manifest only as advised", async (scene, stacks) => {
+        await scene.up({ plane: declaring("platform/shop") });
+        await scene.wait(5);
+        const moved = { plane: withFile("apps/shop", JSON_STREAM) };
+        const error = await scene.tryUp(moved);
+        assert.match(error, /k0s would delete 1 object in a move/);
+        followLabelAdvice(scene.sim, error);
+        await scene.up(moved);
+        assert.deepEqual(stacks.pruned, []);
+    }),
     withStacks(
         "an invalid manifest without a record is released if its last valid version holds data",
         async (scene, stacks) => {

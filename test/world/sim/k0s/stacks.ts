@@ -136,8 +136,11 @@ function textsIn(files: FileSystem, directory: string): string[] {
         .flatMap((name) => (name.endsWith(".yaml") ? (files.text(`${directory}/${name}`) ?? []) : []));
 }
 
+/** Like kubectl, k0s accepts a repeated key, and JSON objects that follow each other without `---`. */
 function parse(texts: readonly string[]): KubeObject[] | undefined {
-    const documents = texts.flatMap((text) => [...parseAllDocuments(text)]);
+    const documents = texts
+        .map((text) => (text.startsWith("{") ? text.replace(/^\{/gm, "---\n{") : text))
+        .flatMap((text) => [...parseAllDocuments(text, { uniqueKeys: false })]);
     if (documents.some(({ errors }) => errors.length > 0)) return undefined;
     return documents.flatMap((document) => (document.toJS() as KubeObject | null) ?? []);
 }
