@@ -19,7 +19,7 @@ import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
 import { action } from "../stages/stage";
-import { checkRoomAfterHook } from "../stages/workloads/check-losses";
+import { checkLossesAfterHook } from "../stages/workloads/check-losses";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
 import { awaitServiceBalancers } from "../stages/workloads/service-balancers";
@@ -82,7 +82,7 @@ async function runDrainAndRemoval(operation: Operation, removal: Removal, sequen
         await runSteps(operation, sequence.begin);
 
         phase = "draining";
-        if (removal.node) await checkRoomAfterHook(operation, removal.node);
+        if (removal.node) await checkLossesAfterHook(operation, removal.node);
         // The balancer's delay passes during the drain. A failure of the hook is thrown after the drain.
         if (hostToStop && hasHook(hostToStop, "leaveBalancer")) withdrawal = leaveBalancer(operation, hostToStop);
         withdrawal?.catch(() => undefined);

@@ -258,6 +258,8 @@ export interface VolumePlan {
     readonly claimsToRecreate: readonly ClaimToRecreate[];
     /** A dry run has found a loss that stops the removal, unless it goes away first. */
     readonly hasUndecidedLoss: boolean;
+    /** An operator's `hostPath` has files, and is checked after `hooks.beforeRemove`. */
+    readonly awaitsHook?: boolean;
     /** Those of the undecided losses that only certain steps of the run can lift. */
     readonly obstacles?: readonly RefusedObstacle[];
 }

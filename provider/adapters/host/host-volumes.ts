@@ -16,6 +16,12 @@ export class HostVolumes extends VolumeCopier {
         return (await this.readFields({ path, claimUid: "" }, "", deadline)).get("type") ?? "";
     }
 
+    /** `hasFiles`: the path is or contains a regular file that is not empty. */
+    async searchForFiles(path: string, deadline: Deadline): Promise<{ fileSystem: string; hasFiles: boolean }> {
+        const fields = await this.readFields({ path, claimUid: "" }, "files", deadline);
+        return { fileSystem: fields.get("type") ?? "", hasFiles: !fields.has("no-files") };
+    }
+
     async describe(directory: VolumeDirectory, deadline: Deadline): Promise<DirectoryFacts> {
         const fields = await this.readFields(directory, "yes", deadline);
         const content = DIRECTORY_CONTENTS.find((known) => known === fields.get("content"));

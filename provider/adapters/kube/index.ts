@@ -183,6 +183,8 @@ export interface KubeStorage {
     createClaim(namespace: string, manifest: RawObject): Promise<void>;
     /** Does nothing if the claim is missing. */
     annotateClaim(claim: ObjectName, annotations: Annotations): Promise<void>;
+    /** Does nothing if the volume is missing. */
+    annotateVolume(name: string, annotations: Annotations): Promise<void>;
     volume(name: string): Promise<(PersistentVolume & { readonly raw: RawObject }) | undefined>;
     /** Does nothing if a volume of that name exists. */
     createVolume(manifest: RawObject): Promise<void>;
@@ -196,6 +198,7 @@ export interface KubeStorage {
 export interface KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]>;
+    allPods(): Promise<readonly WorkloadPod[]>;
     /** The pods that have no Node yet. Default: in all namespaces. */
     unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]>;
     /** Reads an owner of any kind. Undefined if the API server cannot tell whether it exists. */

@@ -1,5 +1,6 @@
 import type { RawObject } from "../../model/raw-object";
 import {
+    GIVEN_UP_ANNOTATION,
     MOVED_FROM_ANNOTATION,
     PROVISIONED_BY_ANNOTATION,
     STATIC_PROVISIONER_PREFIX,
@@ -56,6 +57,10 @@ export class StorageClient implements KubeStorage {
 
     annotateClaim({ namespace, name }: ObjectName, annotations: Annotations): Promise<void> {
         return this.patch(`${claimsPath(namespace)}/${encodeURIComponent(name)}`, { metadata: { annotations } });
+    }
+
+    annotateVolume(name: string, annotations: Annotations): Promise<void> {
+        return this.patch(volumePath(name), { metadata: { annotations } });
     }
 
     volume(name: string): ReturnType<KubeStorage["volume"]> {
@@ -119,6 +124,10 @@ export function parseVolume(json: unknown): PersistentVolume {
     const claim = spec.object("claimRef");
     const isBound = spec.has("claimRef") && volume.object("status").string("phase") === "Bound";
     const isAvailable = volume.object("status").string("phase") === "Available";
+    const givenUpUid = metadata.stringMap("annotations")[GIVEN_UP_ANNOTATION];
+    const isGivenUp =
+        metadata.has("deletionTimestamp") || (givenUpUid !== undefined && givenUpUid === claim.string("uid"));
+    const isReleased = volume.object("status").string("phase") === "Released" && !isGivenUp;
     const storageClass = spec.string("storageClassName");
     const movedFrom = metadata.stringMap("annotations")[MOVED_FROM_ANNOTATION];
     const provisioner = metadata.stringMap("annotations")[PROVISIONED_BY_ANNOTATION];
@@ -133,6 +142,8 @@ export function parseVolume(json: unknown): PersistentVolume {
         ...(manager && { manager }),
         ...(movedFrom && { movedFrom }),
         ...(spec.string("volumeMode") === "Block" && { isBlock: true }),
+        ...(spec.string("persistentVolumeReclaimPolicy") === "Retain" && { isRetained: true }),
+        ...(isReleased && { isReleased }),
         ...(isAvailable && { availableBytes: parseResources(spec, "capacity")["storage"] ?? 0 }),
         ...(hostSource && { hostPath: spec.object(hostSource).string("path") ?? "" }),
         ...(isBound && { claim: `${claim.requiredString("namespace")}/${claim.requiredString("name")}` }),

@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { sha256Hex } from "../../basics/hash";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { BalancedService } from "../../model/drains/balanced-service";
@@ -22,6 +23,10 @@ export class WorkloadClient extends OwnerClient implements KubeWorkloads {
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]> {
         const query = selector.length === 0 ? {} : { labelSelector: formatSelector(selector) };
         return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, query);
+    }
+
+    allPods(): Promise<readonly WorkloadPod[]> {
+        return this.requester.listRaw("/api/v1/pods", parseWorkloadPod);
     }
 
     unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]> {
@@ -89,6 +94,7 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
     const placement = parsePlacement(pod);
     const spreadKeys = placement.spread.filter(({ isRequired }) => isRequired).map(({ topologyKey }) => topologyKey);
     const owner = parseControllingOwner(pod.object("metadata"));
+    const writableHostPaths = volumesOfType("hostPath", spec).flatMap((volume) => writablePathsOf(volume, spec));
     return {
         namespace,
         name,
@@ -128,7 +134,8 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
             ...spreadKeys,
         ],
         ephemeralClaims: volumesOfType("ephemeral", spec).map((volume) => `${name}-${volume.requiredString("name")}`),
-        writesHostPath: volumesOfType("hostPath", spec).some((volume) => isWritable(volume, spec)),
+        writesHostPath: writableHostPaths.length > 0,
+        ...(writableHostPaths.length > 0 && { writableHostPaths }),
         ...omitUndefined({ runtimeClass: spec.string("runtimeClassName") }),
     };
 }
@@ -180,11 +187,14 @@ function volumesOfType(source: string, spec: JsonReader): JsonReader[] {
     return spec.list("volumes").filter((volume) => volume.has(source));
 }
 
-/** True if the pod may store data in this hostPath volume. A socket holds no data. */
-function isWritable(volume: JsonReader, spec: JsonReader): boolean {
+/** Where the pod may store data in this hostPath volume. A socket holds no data. */
+function writablePathsOf(volume: JsonReader, spec: JsonReader): string[] {
+    const source = volume.object("hostPath");
+    if (source.string("type") === "Socket") return [];
     const mounts = [...spec.list("initContainers"), ...spec.list("containers")]
         .flatMap((container) => container.list("volumeMounts"))
         .filter((mount) => mount.string("name") === volume.string("name"));
-    const isReadOnly = mounts.length > 0 && mounts.every((mount) => mount.boolean("readOnly") === true);
-    return !isReadOnly && volume.object("hostPath").string("type") !== "Socket";
+    const writable = mounts.filter((mount) => mount.boolean("readOnly") !== true);
+    const subPaths = mounts.length === 0 ? [""] : writable.map((mount) => mount.string("subPath") ?? "");
+    return subPaths.map((subPath) => posix.resolve("/", source.string("path") ?? "", subPath));
 }

@@ -4,6 +4,8 @@ import type { ObjectName, ReplicaClaim } from "./workloads";
 
 /** On a PersistentVolume; see `PersistentVolume.movedFrom`. */
 export const MOVED_FROM_ANNOTATION = "pulumi-mke/moved-from";
+/** On a PersistentVolume with the reclaim policy `Retain`: the UID of the claim that a rule deletes. */
+export const GIVEN_UP_ANNOTATION = "pulumi-mke/given-up";
 
 export const PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by";
 /** sig-storage-local-static-provisioner appends its Node's name, and by default the Node's UID. */

@@ -138,6 +138,8 @@ export interface WorkloadPod extends ObjectName {
     /** Claims that are deleted with the pod. */
     readonly ephemeralClaims: readonly string[];
     readonly writesHostPath: boolean;
+    /** The paths on the host to which it may write, normalised. Absent if there are none. */
+    readonly writableHostPaths?: readonly string[];
     readonly runtimeClass?: string;
     readonly placement: Placement;
     /** A hash of its containers' names, image repositories, commands and arguments. */
@@ -291,6 +293,10 @@ export interface PersistentVolume {
     readonly claim?: string;
     readonly storageClass?: string;
     readonly isBlock?: true;
+    /** Its reclaim policy is `Retain`. */
+    readonly isRetained?: true;
+    /** Its claim has been deleted, but not by a rule. Absent once the volume is being deleted too. */
+    readonly isReleased?: true;
     /** The Node from which a rule has last moved it. */
     readonly movedFrom?: string;
     /** The static provisioner has created it for a disk that it found. */

@@ -20,6 +20,7 @@ import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { wasK0sStopped } from "../../decide/health/brief-outage";
 import { findVolumeSources } from "../../stages/workloads/may-move";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hasK0sState } from "../../decide/join/bootstrap";
 import { hasPassedIrreversibleStep, isActiveMember } from "../../decide/removal/finish-removal";
 import { readPartialDestroy } from "./partial-destroy";
@@ -54,10 +55,12 @@ export function conditionOf(
     plan: RemovePlan,
 ): Pick<Handover, "isServing" | "hasHostAccess" | "guardsVolumes" | "blocksJoins"> {
     const host = plan.touchesHost ? facts.host : undefined;
+    const wasResetByRemoval =
+        host !== undefined && !hasK0sState(host) && ownershipMarkerOf(host)?.operation?.kind === "remove";
     return {
         isServing: isStillInService(facts, plan),
         hasHostAccess: host !== undefined,
-        guardsVolumes: host !== undefined && hasK0sState(host) && !hasPassedIrreversibleStep(host, plan),
+        guardsVolumes: host !== undefined && !wasResetByRemoval && !hasPassedIrreversibleStep(host, plan),
         blocksJoins: plan.member !== undefined && plan.member.health !== "healthy",
     };
 }

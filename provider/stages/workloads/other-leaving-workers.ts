@@ -4,6 +4,7 @@ import type { DrainMemory } from "../../model/drains/drain-memory";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { readSteadyNodes } from "../volumes/hosts";
 import { readVolumes } from "./check-losses";
+import { readHostData } from "./host-data";
 import { erasurePolicyOf } from "./overrides";
 import { findLackOfNode } from "./plan-deletions";
 import { lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
@@ -35,8 +36,9 @@ export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) =
         await requireNoStoppingLoss(other, policy, async () => {
             const { volumes, otherAffectedNodes } = await readVolumes(other, node);
             const judged = volumes.map((volume) => ({ ...volume, obstacle: findLackOfNode(other, volume) }));
+            const hostData = (await operation.volumesOf(node)) && (await readHostData(other, node));
             return {
-                losses: losses({ nodeName, drain, volumes: judged, isFinal: !drain.enabled }),
+                losses: losses({ nodeName, drain, volumes: judged, hostData, isFinal: !drain.enabled }),
                 otherAffectedNodes,
             };
         });

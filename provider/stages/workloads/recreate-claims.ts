@@ -11,6 +11,7 @@ import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal, describePod } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
 import { treatmentOf } from "../../decide/workloads/rules";
+import { GIVEN_UP_ANNOTATION } from "../../model/drains/volume-moves";
 import {
     type Claim,
     type ClaimToRecreate,
@@ -28,7 +29,7 @@ import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const STAGE = "deleting local claims";
 
-type ExistingClaim = ClaimToRecreate & Pick<Claim, "isDisposable">;
+type ExistingClaim = ClaimToRecreate & Pick<Claim, "isDisposable" | "volumeName">;
 
 export const deleteClaims = loggedStage(
     STAGE,
@@ -57,6 +58,7 @@ export const deleteClaims = loggedStage(
                 if (obstacle !== undefined || claim.isDisposable) continue;
                 await heldLock.assertHeld();
                 await drainSlot.assertHeld();
+                await giveUpVolume(cluster.kube, claim);
                 await cluster.kube.storage.deleteClaim(claim);
                 const fate = claim.isDiscarded ? "and its data is lost" : "for its peers to restore";
                 log.warn(`claim ${qualifiedName(claim)} was deleted, ${fate}`);
@@ -79,6 +81,12 @@ export const deleteClaims = loggedStage(
     },
 );
 
+/** A retained volume outlives its claim, and would otherwise stop this removal's retry. */
+async function giveUpVolume({ storage }: Kube, { volumeName, uid }: ExistingClaim): Promise<void> {
+    if (volumeName !== undefined && (await storage.volume(volumeName))?.isRetained)
+        await storage.annotateVolume(volumeName, { [GIVEN_UP_ANNOTATION]: uid });
+}
+
 /** Nobody else would create the claim again, so Ctrl-C must not end the run before that is possible. */
 function awaitDeletion({ cluster, inputs }: Operation, claim: ClaimToRecreate): Promise<undefined> {
     return waitFor({
@@ -95,7 +103,9 @@ function awaitDeletion({ cluster, inputs }: Operation, claim: ClaimToRecreate): 
 async function readExistingClaims(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<ExistingClaim[]> {
     const current = await Promise.all(claims.map((claim) => kube.storage.claim(claim)));
     return claims.flatMap((claim, index) =>
-        current[index]?.uid === claim.uid ? { ...claim, isDisposable: current[index].isDisposable } : [],
+        current[index]?.uid === claim.uid
+            ? { ...claim, isDisposable: current[index].isDisposable, volumeName: current[index].volumeName }
+            : [],
     );
 }
 

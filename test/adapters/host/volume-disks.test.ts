@@ -22,8 +22,8 @@ const HELPERS = `
     }`;
 
 /** Runs the real script on a host that `prepare` has set up. */
-function factsAfter(prepare: string): Promise<DirectoryFacts> {
-    const host = new HostVolumes(
+function hostAfter(prepare: string): HostVolumes {
+    return new HostVolumes(
         "host",
         (name, values) => {
             const { exitCode, stdout, stderr } = runInNamespace(name, values, `${HELPERS}\n${prepare}`, ":");
@@ -32,12 +32,31 @@ function factsAfter(prepare: string): Promise<DirectoryFacts> {
         },
         () => assert.fail("nothing is copied"),
     );
-    return host.describe({ path, claimUid: "u" }, soon());
+}
+
+function factsAfter(prepare: string): Promise<DirectoryFacts> {
+    return hostAfter(prepare).describe({ path, claimUid: "u" }, soon());
 }
 
 async function allocate(source: string, target: string): Promise<Allocation> {
     return { path, source: await factsAfter(source), target: await factsAfter(target) };
 }
+
+describe("the search for files at a path", () => {
+    before(requireNamespaces);
+    const CASES: [subject: string, prepare: string, hasFiles: boolean][] = [
+        ["a missing path", ":", false],
+        ["empty files, directories and pipes", "mkdir -p v/lost+found; touch v/lock; mkfifo v/pipe", false],
+        ["a file on a disk below the path", "disk v/a size=1M; echo data >v/a/file", true],
+        ["a symlink to a directory with a file", "mkdir real; echo data >real/file; ln -s real v", true],
+        ["a path that is a file", "echo data >v", true],
+    ];
+    for (const [subject, prepare, hasFiles] of CASES)
+        it(`finds ${hasFiles ? "data" : "nothing"} in ${subject}`, async () => {
+            const host = hostAfter(`disk "/srv/my disk" size=1M; (cd "/srv/my disk"; ${prepare})`);
+            assert.equal((await host.searchForFiles(path, soon())).hasFiles, hasFiles);
+        });
+});
 
 describe("the disk that a volume moves to", () => {
     before(requireNamespaces);

@@ -61,7 +61,7 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
         assert.ok((await timedUp(scene, REPLACED)) < 200);
         assert.equal(app.serving, 1);
     },
-    async "ignores ephemeral claims, released volumes and network volumes"(scene) {
+    async "ignores ephemeral claims, empty released volumes and network volumes"(scene) {
         scene.apps.add({ name: "cache", on: OLD, volume: "ephemeral" });
         scene.apps.add({ name: "files", kind: "StatefulSet", on: OLD, volume: "network" });
         const former = scene.apps.add({
@@ -74,6 +74,7 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
         former.scale(0);
         await scene.wait(30);
         former.deleteClaim("data-old-0");
+        scene.sim.getHost("w1").files.removeContent("/mnt/data-old-0");
         await scene.up(REPLACED);
         assert.equal(scene.warnings, "");
     },

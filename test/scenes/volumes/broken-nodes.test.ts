@@ -108,11 +108,13 @@ describeScenes("a broken node with a local volume", __filename, [
         },
     },
     {
-        title: "leaves if its host was wiped",
+        title: "stays after a manual reset of k0s, until its files are gone too",
         start,
         async play(scene) {
             await stopK0s(scene);
             resetK0s(scene.sim.getHost("w1"));
+            assert.match(await scene.tryUp(SHRUNK), STAYS);
+            scene.sim.getHost("w1").files.removeTree("/mnt");
             await scene.up(SHRUNK);
             assert.equal(scene.node("w1"), undefined);
         },

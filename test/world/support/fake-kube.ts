@@ -80,6 +80,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             claim: async () => undefined,
             deleteClaim: noop,
             createClaim: async () => undefined,
+            annotateVolume: async () => undefined,
             annotateClaim: async () => undefined,
             volume: async () => undefined,
             createVolume: async () => undefined,
@@ -90,6 +91,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         workloads: {
             podsOn: async () => [],
             podsInNamespace: async () => [],
+            allPods: async () => [],
             unscheduledPods: async () => [],
             findOwner: async () => undefined,
             allocatableOn: async () => ({}),

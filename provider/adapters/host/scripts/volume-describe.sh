@@ -1,11 +1,19 @@
 #!/bin/sh
-# in:  DIRECTORY, ID, MEASURE (empty to print only `type`)
+# in:  DIRECTORY, ID, MEASURE (empty to print only `type`; `files` to add only `no-files`, if there are none)
 # out: lines of `<key> <value>`; see `DirectoryFacts` in model/drains/volume-moves.ts.
 
 existing=$DIRECTORY
 while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
 printf 'type %s\n' "$(stat -f -c %T "$existing")"
 [ -n "$MEASURE" ] || exit 0
+
+if [ "$MEASURE" = files ]; then
+    # Sockets, empty lock files and empty directories hold no data. A search that fails proves nothing.
+    if [ ! -e "$DIRECTORY" ] || { file=$(find -H "$DIRECTORY" -type f -size +0 -print -quit) && [ -z "$file" ]; }; then
+        echo no-files
+    fi
+    exit 0
+fi
 
 lacking=''
 for tool in tar find sed join sync; do

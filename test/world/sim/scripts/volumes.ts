@@ -1,5 +1,6 @@
 /** Simulates the script that describes a volume's directory. */
 import { parentOf } from "../model/file-system";
+import { filesBelow } from "./files";
 import type { ScriptHandlers } from "./handler";
 import { Directory } from "./volume-copy";
 
@@ -11,6 +12,10 @@ export const VOLUME_SCRIPTS = {
         const { path, content, archive } = new Directory(host, args);
         const type = `type ${host.networkMounts.some((mount) => path.startsWith(mount)) ? "nfs" : "xfs"}`;
         if (args.get("MEASURE") === "") return [type];
+        if (args.get("MEASURE") === "files")
+            return filesBelow(host.files, path).some((file) => host.files.text(file) !== "")
+                ? [type]
+                : [type, "no-files"];
         const usedKiB = content === "copy" || content === "data" ? Math.ceil(archive.length / 1024) : 0;
         const freeMiB = host.volumes.get(parentOf(path)) ?? host.options.diskFreeMiB ?? DISK_MIB / 2;
         return [

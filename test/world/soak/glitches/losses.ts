@@ -136,6 +136,28 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         edit: DROP_W1,
         refusal: /is not evicted, and writes to a hostPath/,
     },
+    "host-path": {
+        loss: "host-path",
+        start: TWO_WORKERS,
+        prepare({ apps, sim }) {
+            apps.add({ name: "storage", on: ["w1"], volume: "hostPath" });
+            sim.getHost("w1").files.write("/var/lib/storage/data", "text");
+        },
+        edit: DROP_W1,
+        refusal: /hostPath \/var\/lib\/storage .* files on Node w1/,
+    },
+    "released-volume": {
+        loss: "released-volume",
+        start: TWO_WORKERS,
+        async prepare(scene) {
+            const db = scene.apps.add({ ...database("w1"), reclaimPolicy: "Retain" });
+            await scene.wait(10);
+            db.scale(0);
+            db.deleteClaim("data-db-0");
+        },
+        edit: DROP_W1,
+        refusal: /is Released, and its reclaim policy retains/,
+    },
     "unpreservable-files": {
         check: "the files that a reset preserves",
         start: TWO_WORKERS,

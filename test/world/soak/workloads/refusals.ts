@@ -2,6 +2,7 @@
 import type { Scene } from "../../engine/scene";
 import { workersOf } from "../../engine/scene-program";
 import { type App, ZONE } from "../../sim";
+import { directoryOf } from "../../sim/apps/contents";
 import { zoneOf } from "../edits/requests";
 import { claimsOn, peersOf } from "./applications";
 import type { UserIntent } from "./intent";
@@ -23,5 +24,9 @@ export function mayBeRefused(scene: Scene, intent: UserIntent): boolean {
         [...volumeAffinities.values()].some(
             ({ [ZONE]: zone }) => zone !== undefined && !workers.map(zoneOf).includes(zone),
         );
-    return scene.apps.all.some((app) => losesVolume(app) || losesZone(app));
+    const losesReleasedVolume = ({ options: { name, reclaimPolicy } }: App): boolean =>
+        reclaimPolicy === "Retain" &&
+        intent.kind !== "rebuild" &&
+        leaving.some((host) => scene.sim.getHost(host).files.list(directoryOf(`data-${name}-0`)).length > 0);
+    return scene.apps.all.some((app) => losesVolume(app) || losesReleasedVolume(app) || losesZone(app));
 }
