@@ -41,7 +41,20 @@ export async function probeAsNode(
  */
 async function isOriginal(host: HostFacts, olds: NodeOutputs): Promise<boolean> {
     if (haveCommonAddress(host.addresses, [olds.peerAddress ?? olds.host])) return true;
-    if (olds.role !== "worker") return false;
+    return olds.role === "worker" && !(await respondsAsOtherMachine(olds, host));
+}
+
+/** If the host is a copy of a stored node that still responds, returns that node's address. */
+export async function findOriginalOf(run: Run, host: HostFacts): Promise<string | undefined> {
+    const { marker } = host;
+    const olds =
+        marker && run.outputs.findNode(marker.clusterId, { name: marker.nodeName, machineId: marker.machineId });
+    if (olds === undefined || olds.token !== marker?.token || haveCommonAddress([olds.host], [host.address]))
+        return undefined;
+    return (await respondsAsOtherMachine(olds, host)) ? olds.host : undefined;
+}
+
+async function respondsAsOtherMachine(olds: NodeOutputs, host: HostFacts): Promise<boolean> {
     const atOldAddress = await probeAsNode(olds, olds);
-    return atOldAddress === undefined || isSameMachine(atOldAddress, host);
+    return atOldAddress !== undefined && !isSameMachine(atOldAddress, host);
 }

@@ -5,6 +5,7 @@ import { duplicateMachineIdRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
 import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
+import { refuseCopyOfLiveNode } from "../identity/copied-node";
 import { adviceIfAliasImpossible } from "../identity/moved-node";
 import {
     type Facts,
@@ -26,7 +27,7 @@ export type AddPlanWithHost = AddPlan & Plan & { readonly host: HostFacts };
 export function decideAdd(facts: Facts): AddPlanWithHost | Refusal {
     return decideWithGuards<AddPlanWithHost>(facts, ({ host, run }) => {
         if (host === undefined) return refuseUnreachableHost(facts);
-        const plan = planAdd({ ...toMatrixSituation(facts), host });
+        const plan = refuseCopyOfLiveNode(facts, host) ?? planAdd({ ...toMatrixSituation(facts), host });
         if (isRefusal(plan)) {
             if (plan.topic !== "other-owner") return plan;
             // Another resource owns the node. Replace the advice if a Pulumi alias cannot link the two resources.

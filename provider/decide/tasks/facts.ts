@@ -47,6 +47,8 @@ export interface Situation {
     readonly peerAddress: string;
     /** The node's open effects. Not read for a join or a removal, whose plans do not depend on them. */
     readonly effects?: readonly OpenEffect[];
+    /** For an add: where another machine responds as the stored node whose marker the host has. */
+    readonly originalAddress?: string | undefined;
     /** Only for a controller. */
     readonly ghosts?: readonly Ghost[];
     /** Not read for a removal. */

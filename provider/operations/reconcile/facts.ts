@@ -35,6 +35,7 @@ import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
+import { findOriginalOf } from "../moved-host";
 import { withActualValues } from "./actual-values";
 import { withResolvedServers } from "./api-servers";
 import { withGhosts } from "./ghosts";
@@ -249,6 +250,7 @@ async function gatherSituation(
         nodeName,
         peerAddress: requireAddress(inputs, addressOfExistingNode(host, inputs, { ...state, nodeName }, cluster)),
         targetEtcd: await probeTargetEtcd(session, host, pendingEtcdQuery),
+        originalAddress: action === "add" ? await findOriginalOf(run, host) : undefined,
     };
     return withGhosts(session, action === "remove" ? situation : await withActualValues(session, situation));
 }
