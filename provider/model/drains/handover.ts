@@ -70,7 +70,7 @@ export interface Handover {
     readonly isServing: boolean;
     /** The host is reachable and provably this resource's. */
     readonly hasHostAccess?: boolean;
-    /** `"strict"` keeps its local volumes even if it is broken: its host is accessible, not wiped and not half removed. */
+    /** `"strict"` keeps its local volumes even if it is broken: its host is accessible and not half removed. */
     readonly guardsVolumes?: boolean;
     /** Its etcd member is unhealthy, so no controller can join until it has left or recovered. */
     readonly blocksJoins?: boolean;
