@@ -54,7 +54,7 @@ interface Verdict {
 type Subject = Operation & Pick<HostOperation, "isDryRun">;
 
 /**
- * `host` is undefined if the leaving node's host is unreachable. Its labels and taints are still compared. The containerd
+ * `host` is undefined if the leaving node's host is unreachable. Its Node's metadata is still compared. The containerd
  * drop-ins of a successor that has joined are left to `checkSuccessorDropIns`.
  */
 export const checkSuccessorSettings = stage(
@@ -239,7 +239,7 @@ async function readSupply(
     const role = peer?.inputs.role ?? inputs.role;
     const declared = peer === undefined ? [] : declaredBy(peer.inputs);
     const onHost = findLacking(wanted, { declared, present: [] }).filter(
-        ({ kind }) => !["label", "taint"].includes(kind),
+        ({ kind }) => !["label", "annotation", "taint"].includes(kind),
     );
     const warnOfHost = (reason: string): void => log.warn(`could not read the settings of ${name}: ${reason}`);
     if (peer === undefined && onHost.length > 0) warnOfHost("this run does not include its resource");
