@@ -105,7 +105,7 @@ describeScenes("a new control plane with `bootstrap`", __filename, [
         start: { ...start, cp: "c1" },
         async play(scene) {
             scene.sim.getHost("c1").powerOff();
-            assert.match(await scene.tryUp(planes({ plane: "c4" })), /pulumi state delete/);
+            assert.match(await scene.tryUp(planes({ plane: "c4" })), /drops every controller[^]*pulumi state delete/);
             scene.stack.state.delete("cp-n1");
             await scene.up(planes({ plane: "c4" }));
             assert.equal(clusterCount(scene), 2);
