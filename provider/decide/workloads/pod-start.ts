@@ -13,6 +13,8 @@ const PULL_ERRORS = [
 const UNDECIDED_REASONS = ["", "ContainerCreating", "PodInitializing"];
 const PULL_EVENTS = ["Pulling", "Pulled", "Failed"];
 const MOUNT_ERRORS = ["FailedMount", "FailedMapVolume", "FailedAttachVolume"];
+/** The kubelet gives up a CSI call after two minutes. The driver carries on, and aborts the next call for that volume. */
+const CSI_TIMEOUT = /DeadlineExceeded|deadline exceeded|code = Aborted|timed out waiting for external-attacher/;
 const OWNERSHIP_CHANGE = "VolumePermissionChangeInProgress";
 
 export function hasPullError({ reason }: WaitingContainer): boolean {
@@ -55,7 +57,12 @@ export function findMountError(events: readonly PodEvent[]): PodEvent | undefine
         .at(-1);
 }
 
+export function isCsiTimeout({ message }: PodEvent): boolean {
+    return CSI_TIMEOUT.test(message);
+}
+
 /** A single error is common while a new Node's CSI driver or a volume's old attachment settles. */
 export function keepsFailingToMount(events: readonly PodEvent[]): boolean {
-    return (findMountError(events)?.count ?? 0) > 1;
+    const error = findMountError(events);
+    return error !== undefined && error.count > 1 && !isCsiTimeout(error);
 }

@@ -1,13 +1,11 @@
 /** Which pods get another Node after a failed replacement: the old one, or that of a corrected program. */
 import type { PodEvent, WaitingContainer } from "../../model/drains/pod-start";
 import { type DrainRecord, type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
-import { discountCrashLoops, keepsExiting } from "./pod-outlook";
-import { describeFault, findMountError, hasProgressed, hasPullError, isUndecided } from "./pod-start";
+import { discountCrashLoops, keepsExiting, startTimeLeft } from "./pod-outlook";
+import { describeFault, findMountError, hasProgressed, hasPullError, isCsiTimeout, isUndecided } from "./pod-start";
 import { applyMinReadyTime, readyPods } from "./recovery";
 import { claimsOf } from "./volumes";
 
-/** A mount that hangs causes no event for minutes. */
-const SILENT_MOUNT_MS = 2 * 60_000;
 /** The API server's default. For an older pod, the lack of events proves nothing. */
 const EVENT_TTL_MS = 3_600_000;
 
@@ -53,7 +51,7 @@ export function selectStranded(
     );
 }
 
-/** Why the pod does not start on its Node. Undefined while it is pulling, initialising or running. Not redacted. */
+/** Why the pod does not start on its Node. Undefined while it is mounting, pulling, initialising or running. Not redacted. */
 export function findStartFailure(pod: WorkloadPod, { waiting, events }: StartReport, now: number): string | undefined {
     const pullError = waiting.find(hasPullError);
     if (pullError !== undefined) return describeFault(pullError);
@@ -61,8 +59,10 @@ export function findStartFailure(pod: WorkloadPod, { waiting, events }: StartRep
         return (pod.isFailing ? pod.problem : undefined) ?? "it keeps exiting";
     if (pod.hasStarted || !waiting.every(isUndecided)) return undefined;
     const mountError = findMountError(events);
+    // A slow mount looks like one that hangs, and would start over on another Node.
+    if ((mountError === undefined || isCsiTimeout(mountError)) && startTimeLeft(pod, now) > 0) return undefined;
     if (mountError !== undefined) return describeFault(mountError);
     const age = now - (pod.acceptedAt ?? pod.createdAt);
-    const isSilent = pod.claims.length > 0 && !hasProgressed(events) && age >= SILENT_MOUNT_MS && age < EVENT_TTL_MS;
+    const isSilent = pod.claims.length > 0 && !hasProgressed(events) && age < EVENT_TTL_MS;
     return isSilent ? "the kubelet has not mounted its volumes" : undefined;
 }

@@ -28,8 +28,6 @@ export interface NodeRoom {
 export interface RoomEvidence {
     /** The pods that must become Ready elsewhere, but name the leaving Node. No other Node can get that name. */
     readonly pinned?: readonly WorkloadPod[];
-    /** In a preview: a hook runs before the pods are checked again. */
-    readonly mayBeUnpinned?: boolean;
     /** The other pods that must become Ready elsewhere. */
     readonly displaced: readonly WorkloadPod[];
     /** The Nodes that could take them: all, or enough to show that the pods fit. */
@@ -41,12 +39,13 @@ export interface RoomEvidence {
 }
 
 export function roomLoss(evidence: RoomEvidence): Loss[] {
-    const { pinned = [], mayBeUnpinned = false } = evidence;
+    const { pinned = [] } = evidence;
     const pinnedLosses = pinned.map((pod): Loss => ({
         kind: "pinned-pod",
         what: `pod ${qualifiedName(pod)} is pinned to the Node name ${pod.nodeName ?? ""}`,
         subject: pod,
-        isTransient: mayBeUnpinned,
+        // The same run may move the pin.
+        isTransient: true,
     }));
     return [...pinnedLosses, ...shortageLoss(evidence)];
 }

@@ -5,10 +5,28 @@ import type { NodeObject } from "../../model/cluster";
 import type { PersistentVolume, Resources, WorkloadPod } from "../../model/drains/workloads";
 
 interface Departure {
-    /** The Node that the pod leaves. If absent, topology spread is not checked. */
+    /** The Node that the pod leaves. If absent, the pod returns to its Node, and topology spread is not checked. */
     readonly source?: string;
     /** The claims, as `namespace/name`, whose present volumes do not bind the pod. */
     readonly relocatedClaims?: readonly string[];
+}
+
+/**
+ * Drops the requests for extended resources that the pods' own Node does not list. DRA or a scheduler extender supplies
+ * those, so they say nothing about room.
+ */
+export async function withListedRequests(
+    { workloads }: Kube,
+    pods: readonly WorkloadPod[],
+    nodeName: string,
+): Promise<WorkloadPod[]> {
+    const isExtended = (resource: string): boolean => resource.includes("/");
+    if (!pods.some(({ placement }) => Object.keys(placement.requests).some(isExtended))) return [...pods];
+    const listed = await workloads.allocatableOn(nodeName);
+    return pods.map((pod) => {
+        const kept = Object.entries(pod.placement.requests).filter(([name]) => !isExtended(name) || listed[name]);
+        return { ...pod, placement: { ...pod.placement, requests: Object.fromEntries(kept) } };
+    });
 }
 
 /** Checks single pods against Nodes, and reads each Node, each namespace and the volumes at most once. */
@@ -43,7 +61,7 @@ export class FitReader {
             this.namespaces.set(pod.namespace, await workloads.podsInNamespace(pod.namespace, []));
         const [podsOnNode, allocatable] = room;
         const neighbours = (this.namespaces.get(pod.namespace) ?? []).filter(({ nodeName }) => nodeName !== node.name);
-        return findMisfit([pod], node, {
+        return findMisfit(await withListedRequests(this.kube, [pod], source.source ?? node.name), node, {
             ...source,
             nodes: this.nodes,
             pods: [...podsOnNode, ...neighbours],

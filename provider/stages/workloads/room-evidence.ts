@@ -1,4 +1,6 @@
 /** Reads the pods that a removal displaces, and the room that the other Nodes have for them. */
+import { throwIfCancelled } from "../../basics/cancel-scope";
+import { Deadline } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import { listEarlierDrains } from "../../decide/workloads/concurrent-drains";
@@ -13,10 +15,11 @@ import { invitesWorkers } from "../../model/membership/worker-group";
 import type { WorkloadPod } from "../../model/drains/workloads";
 import { hasHook } from "../hooks";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
+import { withListedRequests } from "./fit-reader";
 import { remainingOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
 import { WorkloadReader } from "./reader";
-import type { Subject } from "./refuse-losses";
+import { STAGE, type Subject } from "./refuse-losses";
 
 /** In a replacement, `hooks.beforeRemove` may move or delete the pods that fit no other Node, so it runs first. */
 export function checksRoomAfterHook(operation: Subject): boolean {
@@ -31,9 +34,9 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
     const preJoin = isReplacement && workloads.length > 0 ? await readPreJoinRecord(kube) : undefined;
     const context = { drain, volumes, isReplacement, preJoin };
     const own = selectDisplaced(workloads, nodeName, context);
-    const pinned = { pinned: own.filter(isPinned), mayBeUnpinned: isDryRun && checksRoomAfterHook(operation) };
+    const pinned = own.filter(isPinned);
     // A dry run cannot know the room on the successors.
-    if (isReplacement && isDryRun) return { ...pinned, displaced: [], rooms: [], mayChange: true };
+    if (isReplacement && isDryRun) return { pinned, displaced: [], rooms: [], mayChange: true };
 
     const nodes = await kube.nodes();
     const others = nodes.filter(({ name }) => name !== nodeName);
@@ -46,37 +49,51 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
             ? findNodeByName(clusterFacts.nodes, node.name) === undefined
             : draining.includes(node.name) && !remaining.includes(node),
     );
-    const displaced = own.filter((pod) => !isPinned(pod));
+    const unpinnedOf = (pods: readonly WorkloadPod[], name: string): Promise<WorkloadPod[]> =>
+        withListedRequests(
+            kube,
+            pods.filter((pod) => !isPinned(pod)),
+            name,
+        );
+    const displaced = await unpinnedOf(own, nodeName);
     for (const { name } of isDryRun || displaced.length > 0 ? vacated : []) {
+        throwIfCancelled(STAGE);
         const pods = await listEvictablePods(kube, name, drain);
         const awaited = await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true });
         const terminating = isDryRun ? [] : pods.filter(({ gracePeriod }) => gracePeriod !== undefined);
         const evicted = await new WorkloadReader(kube.workloads).observeWorkloadsOf(terminating);
         const moving = [...selectDisplaced(awaited, name, context), ...selectUnreplaced(evicted, name, context)];
-        displaced.push(...moving.filter((pod) => !isPinned(pod)));
+        displaced.push(...(await unpinnedOf(moving, name)));
     }
 
     const unmanaged = new Set(unmanagedWorkers({ ...clusterFacts, nodes }));
     const candidates = remaining.filter((node) => !vacated.includes(node));
     const rooms = await readRooms(operation, candidates, displaced, unmanaged);
+    if (rooms === undefined) return { pinned, displaced: [], rooms: [], mayChange: true };
     const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
     const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));
     const mayChange = !isDryRun || expectsNewNode(clusterFacts, departures());
-    return { ...pinned, displaced, rooms, hasJoinToken, mayChange };
+    return { pinned, displaced, rooms, hasJoinToken, mayChange };
 }
 
-/** Reads one Node after another, until the pods fit. */
+/** Reads one Node after another, until the pods fit. Undefined if that takes too long, which proves no shortage. */
 async function readRooms(
-    { cluster: { kube }, departures, isDryRun = false }: Subject,
+    { cluster: { kube }, departures, inputs, log, isDryRun = false }: Subject,
     candidates: readonly NodeObject[],
     displaced: readonly WorkloadPod[],
     unmanaged: ReadonlySet<NodeObject>,
-): Promise<NodeRoom[]> {
+): Promise<NodeRoom[] | undefined> {
+    const deadline = Deadline.afterSeconds(inputs.timeouts.api);
     const rooms: NodeRoom[] = [];
     // A NotReady Node counts, as does one that pulumi-mke has cordoned, because the run may return it to service.
     for (const node of candidates) {
         if (node.unschedulable && !(CORDON_ANNOTATION in node.annotations)) continue;
         if (findShortage(displaced, rooms) === undefined) break;
+        throwIfCancelled(STAGE);
+        if (deadline.expired) {
+            log.warn("the room for its pods is not checked: reading the Nodes took longer than `timeouts.api`");
+            return undefined;
+        }
         const [pods, allocatable] = await Promise.all([
             kube.workloads.podsOn(node.name),
             kube.workloads.allocatableOn(node.name),

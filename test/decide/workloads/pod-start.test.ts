@@ -77,15 +77,25 @@ describe("a pod's events", () => {
 });
 
 describe("a pod on a successor", () => {
-    it("is stuck if its kubelet has reported nothing for minutes, unless the events may have expired", () => {
+    it("is stuck if its kubelet has reported nothing for 15 minutes, unless the events may have expired", () => {
         assert.deepEqual(
-            [1, 5, 70].map((minutes) => failureOf(minutes, [])),
+            [14, 15, 70].map((minutes) => failureOf(minutes, [])),
             [undefined, "the kubelet has not mounted its volumes", undefined],
         );
     });
 
+    it("is only slow for 15 minutes while its CSI calls time out or find an earlier one running", () => {
+        for (const code of ["DeadlineExceeded", "Aborted"]) {
+            const events = [event("FailedMount", 1, { message: `rpc error: code = ${code}`, count: 3 })];
+            assert.deepEqual(
+                [keepsFailingToMount(events), failureOf(14, events), failureOf(15, events)],
+                [false, undefined, `FailedMount: rpc error: code = ${code}`],
+            );
+        }
+    });
+
     it("is not stuck while the kubelet changes its volume's ownership", () => {
-        assert.equal(failureOf(5, [event("FailedMount", 4), event("VolumePermissionChangeInProgress", 1)]), undefined);
+        assert.equal(failureOf(20, [event("FailedMount", 4), event("VolumePermissionChangeInProgress", 1)]), undefined);
     });
 
     it("is stuck between two crashes, but not once it has outlived them", () => {

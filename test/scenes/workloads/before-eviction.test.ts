@@ -4,9 +4,11 @@ import { advisedOverride, describeScenes } from "../../world/engine/describe-sce
 import { isEviction, type Scene } from "../../world/engine/scene";
 import { editNode } from "../../world/engine/undeclared";
 import { isCommandStart } from "../../world/engine/events";
-import { launchUnmanaged } from "../../world/sim";
+import { launchUnmanaged, RESOURCES } from "../../world/sim";
 import type { App } from "../../world/sim/apps/app";
+import { containersOf } from "../../world/sim/apps/images";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
+import type { KubeObject } from "../../world/sim/model/store";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const ONE = { ...start, pools: { pool: "w1" } };
@@ -70,6 +72,25 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
+        title: "ask for room for an extended resource only if the pod's own Node lists it",
+        start: ONE,
+        async play(scene) {
+            const setGpus = (count: string | undefined): void =>
+                editNode(scene, "w1", ({ status }) =>
+                    Object.assign(status?.["allocatable"] ?? {}, { "a.io/gpu": count }),
+                );
+            const [pod = assert.fail("no pod")] = scene.apps.add({ name: "model", on: ["w1"] }).pods;
+            const request = (object: KubeObject): void =>
+                void Object.assign(containersOf(object)[0] ?? {}, { resources: { requests: { "a.io/gpu": "1" } } });
+            scene.sim.cluster.store.update(RESOURCES.pods, pod.object.metadata.name, request, "default");
+            setGpus("1");
+            assert.match(await scene.tryUp(REPLACE_ONE), /too little free a\.io\/gpu/);
+            setGpus(undefined);
+            await scene.up(REPLACE_ONE);
+            assert.deepEqual(scene.erased, ["w1"]);
+        },
+    },
+    {
         title: "do not promise the same room to two drains that run side by side",
         start: { ...start, args: { pool: { maxUnavailable: 2 } } },
         async play(scene) {
@@ -93,12 +114,13 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
-        title: "fail the preview and the run for a pod with `spec.nodeName`, until it is unpinned",
+        title: "warn in the preview and fail the run for a pod with `spec.nodeName`, until it is unpinned",
         start,
         async play(scene) {
             const vpn = scene.apps.add({ name: "vpn", on: ["w1"] });
             await setNodeName(scene, vpn, "w1");
-            assert.match(await scene.preview(REPLACE_W1), PINNED);
+            assert.equal(await scene.preview(REPLACE_W1), "");
+            assert.match(scene.warnings, PINNED);
             assert.match(await scene.tryUp(REPLACE_W1), PINNED);
             assert.equal(hasEvicted(scene), false);
             await setNodeName(scene, vpn, undefined);
@@ -107,12 +129,11 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
-        title: "give a pinned pod up with the advised rule or override",
+        title: "give a pinned pod up with the advised rule",
         start,
         async play(scene) {
             await setNodeName(scene, scene.apps.add({ name: "vpn", on: ["w1"] }), "w1");
-            const error = await scene.preview(REPLACE_W1);
-            assert.equal(await scene.preview(REPLACE_W1, advisedOverride(error)), "");
+            const error = await scene.tryUp(REPLACE_W1);
             assert.ok(error.includes('{ namespace: "default", selector: "app=vpn", pods: "skip" }'));
             const rules = [{ namespace: "default", selector: "app=vpn", pods: "skip" } as const];
             await scene.up({ ...REPLACE_W1, all: { drain: { rules } } });
@@ -139,7 +160,7 @@ describeScenes("the checks before an eviction", __filename, [
             launchUnmanaged(scene.sim, "spot1");
             await scene.wait(60);
             scene.apps.add(VPN);
-            assert.match(await scene.preview({ pools: { pool: "- w2" } }), PINNED);
+            assert.match(await scene.tryUp({ pools: { pool: "- w2" }, all }), PINNED);
         },
     },
     {
