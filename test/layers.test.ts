@@ -70,6 +70,55 @@ describe("imports, including those of types,", () => {
     }
 });
 
+describe("the code above the adapters", () => {
+    const sources = [...FILES, ...filesIn("../sdk"), ...filesIn("../cli")].map((file) => ({
+        file,
+        text: readFileSync(join(PROVIDER, `${file}.ts`), "utf8"),
+    }));
+    const matchesIn = (pattern: RegExp): { file: string; name: string; base: string }[] =>
+        sources.flatMap(({ file, text }) =>
+            [...text.matchAll(pattern)].map(([, name = "", base = ""]) => ({ file, name, base })),
+        );
+    const isAbove = ({ file }: { file: string }): boolean => folderOf(file) !== "adapters" && file !== "basics/errors";
+    const homeOf = (file: string): string => /^(\.\.\/)?[^/]+/.exec(file)?.[0] ?? "";
+
+    it("asks for a failure's kind, and tests a class only in the folder that has declared it for itself", () => {
+        const classes = new Map(matchesIn(/\bclass (\w+) extends (\w+)/g).map((found) => [found.name, found]));
+        const isFailureClass = (name: string): boolean =>
+            name === "MkeError" || (classes.has(name) && isFailureClass(classes.get(name)?.base ?? ""));
+        assert.ok(isFailureClass("KubeError"));
+        const forbidden = matchesIn(/\binstanceof (\w+)/g).filter(({ file, name }) => {
+            const home = homeOf(classes.get(name)?.file ?? "");
+            const isPrivate = home === homeOf(file) && home !== "basics";
+            // A variable could hold any class.
+            return isAbove({ file }) && (/^[a-z]/.test(name) || (isFailureClass(name) && !isPrivate));
+        });
+        assert.deepEqual(
+            forbidden.map(({ file, name }) => `${file} tests ${name}`),
+            [],
+        );
+    });
+
+    it("tests no flag of a failure, except for a hint on waiting and two on credentials", () => {
+        const flags = matchesIn(/\.details\.((?:is|has|lacks|may|was)[A-Z]\w*)/g).filter(isAbove);
+        assert.deepEqual(flags.map(({ file, name }) => `${file} tests ${name}`).sort(), [
+            "cluster/no-helper tests isLoginRejected",
+            "cluster/no-helper tests isTransient",
+            "preview/live-report tests lacksCredentials",
+        ]);
+    });
+
+    it("finds each kind of failure in the table of docs/development/architecture.md", () => {
+        const source = sources.find(({ file }) => file === "basics/errors")?.text ?? "";
+        const declarations = source.slice(source.indexOf("const UNREACHABLE"), source.indexOf("type Failure<"));
+        const kinds = new Set(declarations.replace(/\/\*\*.*/g, "").match(/(?<=")[a-z-]+(?=")/g));
+        const page = readFileSync(join(PROVIDER, "..", "docs", "development", "architecture.md"), "utf8");
+        const [, section = ""] = /^## Failures\n([^]*?)^## /m.exec(page) ?? [];
+        assert.ok(kinds.has("timeout"));
+        assert.deepEqual(new Set(section.match(/(?<=^\| `)[a-z-]+/gm)), kinds);
+    });
+});
+
 describe("the command line", () => {
     const folder = join(PROVIDER, "..", "cli");
     const files = readdirSync(folder).map((name) => ({ name, text: readFileSync(join(folder, name), "utf8") }));

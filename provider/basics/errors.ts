@@ -205,18 +205,15 @@ export class OtherMachineError extends MkeError {
     readonly kind = "other-machine";
 }
 
-export type ConnectionDetails = ErrorDetails & {
-    readonly kind?: (typeof NO_CONNECTION)[number];
-    readonly retryable?: false;
-};
+export type ConnectionDetails = ErrorDetails & { readonly kind?: (typeof NO_CONNECTION)[number] };
 
 /** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
     readonly kind: (typeof NO_CONNECTION)[number];
 
-    constructor({ kind = "no-response", retryable, ...details }: ConnectionDetails) {
+    constructor({ kind = "no-response", ...details }: ConnectionDetails) {
         super(details);
-        this.kind = retryable === false ? "no-access" : kind;
+        this.kind = kind;
     }
 }
 

@@ -11,9 +11,8 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Kube } from "../adapters/kube";
-import { reasonOf } from "../basics/errors";
+import { isFailure, NO_CLUSTER, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
-import { NoClusterError } from "../cluster/no-helper";
 import { hasK0sState, planBootstrap, isReachable } from "../decide/join/bootstrap";
 import { type Findings, NO_FINDINGS } from "../decide/preview/findings";
 import { type ForecastContext, predictCluster } from "../decide/preview/live-preview";
@@ -76,7 +75,7 @@ export async function checkCreate(
             use: (result, session) => reportCreate(check, result, session.cluster.kube, isClusterAssumed),
         });
     } catch (error) {
-        if (!(error instanceof NoClusterError)) throw error;
+        if (!isFailure(error, NO_CLUSTER)) throw error;
         await checkHostOnly(check, inputs, noClusterReason ?? reasonOf(error));
         return false;
     }

@@ -287,9 +287,9 @@ async function shouldAcceptNewHostKey(
  */
 function situationWithoutHost({ inputs, state }: Session, failure: MkeError, cluster: ClusterFacts): Situation {
     const nodeName = state.nodeName ?? inputs.nodeName;
-    // Not retryable: a retry only switches to another controller, which would not make this host respond.
+    // A retry only switches to another controller, which would not make this host respond.
     if (nodeName === undefined)
-        throw isFailure(failure, "host-key") ? failure : new ConnectionError({ ...failure.details, retryable: false });
+        throw isFailure(failure, "host-key") ? failure : new ConnectionError({ ...failure.details, kind: "no-access" });
     return {
         host: undefined,
         unreachableReason: reasonOf(failure),
