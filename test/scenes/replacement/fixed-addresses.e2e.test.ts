@@ -81,7 +81,8 @@ describeEngine("replacing machines that keep their addresses, with the program o
         assert.equal(cloud.ended.length, 1);
         const reverted = GUIDE.replace('config.require("ami")', 'privateIp === addresses[0] ? "new" : "old"');
         await scene.engine.refresh();
-        await up(scene, reverted, "old");
+        // The new machine's host key needs a confirmation.
+        await up(scene, reverted.replace(FIXED_HOST, `${FIXED_HOST}, onUnreachable: "remove-from-cluster"`), "old");
         assert.deepEqual([scene.sim.memberNames().sort(), cloud.ended.length], [[...NAMES], 1]);
     });
 

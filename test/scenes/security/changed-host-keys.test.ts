@@ -53,7 +53,7 @@ describeScenes("a changed host key at a dead node's address", __filename, [
     }).flatMap(([input, editOf]) =>
         [PLAIN, COMPONENTS].map((start) => ({
             title: `is confirmed in one run by \`${input}\` ${start === PLAIN ? "of a resource" : "in a component @long"}`,
-            start,
+            start: { ...start, all: { triggers: ["old"] } },
             async play(scene: Scene) {
                 await replaceMachine(scene, "c2");
                 await assertRebuilt(scene, editOf(scene), REFRESH);
@@ -96,7 +96,7 @@ describeScenes("a changed host key at a dead node's address", __filename, [
     },
     {
         title: "is no obstacle to the retry of a killed replacement @long",
-        start: PLAIN,
+        start: { ...PLAIN, all: { triggers: ["old"] } },
         async play(scene) {
             await replaceMachine(scene, "c2");
             const edit = { per: { c2: { triggers: ["new"] } } };
