@@ -8,6 +8,6 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 cp -r "$root"/examples/ec2* .
 echo '{}' >package.json
-npm install --silent --ignore-scripts @pulumi/aws@7
+npm install --silent --ignore-scripts @pulumi/aws@7 @pulumi/kubernetes@4
 rm -rf node_modules/@pulumi/pulumi
 "$root/node_modules/.bin/tsc" --noEmit --strict --skipLibCheck --target es2020 --module node16 --types node ec2*/index.ts

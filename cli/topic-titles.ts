@@ -42,4 +42,5 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "replacement-refused": "A replacement that must erase the node first was refused",
     "other-cluster": "The cluster input now leads to a different cluster",
     "abandoned-join": "An interrupted join left a node that Pulumi does not know",
+    "kubernetes-provider": "A change of nodes would replace a Kubernetes provider",
 };

@@ -2,11 +2,10 @@ import type * as pulumi from "@pulumi/pulumi";
 import { normalizeAddress } from "../provider/model/addresses";
 import { mapInput } from "./map-input";
 import { ProgramError } from "./program-error";
-import { sdk } from "./program-sdk";
+import { oncePerRun } from "./program-run";
 
-/** Maps each host to its resource's name. Kept per program run, because the Automation API runs many in one process. */
-const claimsByRun = new WeakMap<object, Map<string, string>>();
-const NO_ENGINE_KEY = {};
+/** Maps each host to its resource's name. */
+const getClaimsOfCurrentRun = oncePerRun(() => new Map<string, string>());
 
 /**
  * Reserves the host for this resource and returns it. Pulumi would accept two resources with the same host, and each
@@ -32,12 +31,4 @@ function addClaim(claims: Map<string, string>, host: string, name: string): stri
     }
     claims.set(key, name);
     return host;
-}
-
-/** Identifies the current program run by its engine connection, because each run has its own. */
-function getClaimsOfCurrentRun(): Map<string, string> {
-    const run = sdk.runtime.getMonitor() ?? NO_ENGINE_KEY;
-    const claims = claimsByRun.get(run) ?? new Map<string, string>();
-    claimsByRun.set(run, claims);
-    return claims;
 }

@@ -14,7 +14,12 @@ export const sdk = (usesPeerDependency() ? require("@pulumi/pulumi") : require(p
 
 /** Loads a module of the same copy of the SDK. */
 export function loadSdkModule(path: string): unknown {
-    return createRequire(require.resolve(usesPeerDependency() ? "@pulumi/pulumi" : programSdkPath()))(`./${path}`);
+    return sdkRequire()(`./${path}`);
+}
+
+/** Loads modules as that copy of the SDK does, including its dependencies. */
+export function sdkRequire(): (name: string) => unknown {
+    return createRequire(require.resolve(usesPeerDependency() ? "@pulumi/pulumi" : programSdkPath()));
 }
 
 function usesPeerDependency(): boolean {

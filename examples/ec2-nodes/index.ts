@@ -1,6 +1,7 @@
 import * as aws from "@pulumi/aws";
+import * as kubernetes from "@pulumi/kubernetes";
 import * as pulumi from "@pulumi/pulumi";
-import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
+import { getClusterOutput, getKubeconfigOutput, MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { createBalancer, hooks } from "./balancer";
 import { connectivity, securityGroup, subnets, vpcId, zones } from "./network";
 
@@ -51,6 +52,17 @@ for (const zone of ["a", "b"]) {
     const name = `worker-${zone}`;
     const { privateIp } = instance(name, zone, config.get(`workerType-${zone}`) ?? "m6i.2xlarge");
     new MkeWorkerNode(name, { ...shared, host: privateIp }, { dependsOn: connectivity });
+}
+
+// A setting, because the first `pulumi up` runs before the cluster exists.
+const namespace = config.get("namespace");
+if (namespace !== undefined) {
+    const provider = new kubernetes.Provider("cluster", {
+        kubeconfig: getKubeconfigOutput({ cluster }),
+        // Keeps the provider and its objects while the controllers are replaced.
+        clusterIdentifier: getClusterOutput({ cluster }).id,
+    });
+    new kubernetes.core.v1.Namespace("app", { metadata: { name: namespace } }, { provider });
 }
 
 export const apiAddress = balancer.dnsName;

@@ -46,6 +46,7 @@ const REFERENCE_TOPICS = [
     "replacement-refused",
     "other-cluster",
     "abandoned-join",
+    "kubernetes-provider",
 ] as const;
 
 export const TOPICS = [...RUNBOOK_TOPICS, ...REFERENCE_TOPICS] as const;

@@ -7,6 +7,7 @@ import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { QueryInputs } from "../inputs/query-inputs";
+import { connectThroughState, type StoredHelpers } from "./stored-helpers";
 
 /** Options of the caller. `name` prefixes its log lines, and `onLogLine` receives them (default: standard output). */
 export interface CallerOptions {
@@ -22,6 +23,8 @@ export interface CallerOptions {
      * Default false.
      */
     readonly modifiesCluster?: boolean;
+    /** What the state of a program's stack adds to the listed controllers. */
+    readonly stored?: StoredHelpers;
     /** The SSH host key that a stack's state pins for an address. */
     readonly pinnedKeyAt?: (host: string) => string | undefined;
 }
@@ -37,7 +40,7 @@ let runningActions = 0;
  */
 export async function withClusterConnection<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
-    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, pinnedKeyAt }: CallerOptions,
+    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, stored, pinnedKeyAt }: CallerOptions,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, onLogLine);
@@ -54,7 +57,10 @@ export async function withClusterConnection<T>(
     runningActions += 1;
     try {
         return await withProgressLog(log, "inspecting the cluster", overallDeadline, async (deadline) => {
-            const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
+            const connect = (): Promise<ClusterConnection> =>
+                stored === undefined
+                    ? connectCluster(request, deadline)
+                    : connectThroughState(request, stored, deadline);
             const poll = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
             const cluster = await (shouldRetryConnect
                 ? waitFor({ stage: FIND_HELPER_STAGE, deadline, poll })

@@ -8,32 +8,43 @@ import { resolveServerName } from "../adapters/ssh/server-name";
 import type { Deadline } from "../basics/deadline";
 import { prefixedLog } from "../basics/log";
 import { haveCommonAddress, formatHostPort } from "../model/addresses";
+import { findChangedKubeconfig, IDENTIFIER_LINE, type StoredKubeconfig } from "../model/program/kubernetes-providers";
+import { nameOfUrn } from "../model/program/selection";
 import type { ControllerAddress } from "../model/inputs";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/query-inputs";
 import { getOrIssueCredentials } from "./credentials";
 import { type CallerOptions, withClusterConnection } from "./cluster-connection";
 import { confirmOutage, type ListedServer, type OutageVerdict } from "./failover";
+import { isJoiner } from "./stored-helpers";
+
+interface KubeconfigOptions extends CallerOptions {
+    readonly skipWrites: boolean;
+    readonly warn?: (line: string) => void;
+    /** The kubeconfigs in the stack's state. */
+    readonly storedKubeconfigs?: readonly StoredKubeconfig[];
+}
 
 /**
  * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result
  * is undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `onLogLine`.
  */
-export function fetchKubeconfig(
-    inputs: KubeconfigInputs,
-    caller: CallerOptions & { readonly skipWrites: boolean; readonly warn?: (line: string) => void },
-): Promise<string | undefined> {
+export function fetchKubeconfig(inputs: KubeconfigInputs, caller: KubeconfigOptions): Promise<string | undefined> {
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
         const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
         if (credentials === undefined) return undefined;
-        const { server, warnings = [] } = await chooseServer(cluster, inputs, deadline);
+        const { clusterId } = cluster.helperControllerFacts;
+        const choice = await chooseServer(cluster, inputs, caller, deadline);
+        const stored = inputs.server === undefined ? (caller.storedKubeconfigs ?? []) : [];
+        const changed = findChangedKubeconfig(stored, { clusterId, server: choice.server });
+        const { server, warnings = [] } = changed === undefined ? choice : keepServer(changed, choice.server);
         for (const warning of warnings)
             prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
         return renderKubeconfig({
             ...credentials,
             server,
             tlsServerName: inputs.tlsServerName,
-            cluster: `mke-${cluster.helperControllerFacts.clusterId}`,
+            cluster: `mke-${clusterId}`,
             user: inputs.user ?? "admin",
         });
     });
@@ -49,6 +60,16 @@ const CHANGE_ADVICE =
     "A changed kubeconfig can make Pulumi replace a Kubernetes provider and delete what it deployed. Before any such " +
     "change, set `clusterIdentifier` on that provider, and apply it in a `pulumi up` of its own.";
 
+/** Another server would make Pulumi replace the provider (safety.md 44). */
+function keepServer({ urn, server }: StoredKubeconfig, chosenServer: string): ServerChoice {
+    const warning = formatMessage({
+        what: `the kubeconfig keeps the server ${server} instead of ${chosenServer}`,
+        evidence: `the Kubernetes provider ${JSON.stringify(nameOfUrn(urn))} has not stored a \`clusterIdentifier\`, so Pulumi would replace it`,
+        advice: ["Give it this input. The server changes in the run after that.", `    ${IDENTIFIER_LINE}`],
+    });
+    return { server, warnings: [warning] };
+}
+
 /**
  * Chooses the `server` input, or else the cluster's external address, or else the first listed controller. With
  * `failover`, it passes over the controllers whose API server stays down.
@@ -59,6 +80,7 @@ const CHANGE_ADVICE =
 async function chooseServer(
     cluster: ClusterConnection,
     inputs: KubeconfigInputs,
+    caller: CallerOptions,
     deadline: Deadline,
 ): Promise<ServerChoice> {
     const { config, apiPort, helperController } = cluster;
@@ -71,7 +93,8 @@ async function chooseServer(
     const checked = await Promise.all(
         candidates.map(async (controller) => {
             const listed = { host: controller.host, name: await serverNameOf(controller, config, deadline) };
-            const shouldCheck = inputs.failover && listed.host !== helperController.address;
+            // If the helper is not listed, no listed controller could take over.
+            const shouldCheck = inputs.failover && lastIndex >= 0 && listed.host !== helperController.address;
             return { ...listed, outage: shouldCheck ? await confirmOutage(cluster, listed, deadline) : undefined };
         }),
     );
@@ -81,7 +104,7 @@ async function chooseServer(
     const shouldCheckTls = host === helperController.address && inputs.tlsServerName === undefined;
     const warnings = [
         describeFailover(checked.slice(0, checked.indexOf(chosen)), host),
-        host === helperController.address ? undefined : describeSkipped(host, outage),
+        host === helperController.address || isJoiner(caller.stored, host) ? undefined : describeSkipped(host, outage),
         shouldCheckTls ? await findTlsWarning(cluster, name, deadline) : undefined,
     ];
     return {

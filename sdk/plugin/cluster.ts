@@ -15,6 +15,7 @@ import { getClusterOutput, getPinnedKubeconfig } from "../functions";
 import { buildOwnerId } from "../owner";
 import { inheritDependencies } from "../pending-dependencies";
 import { sdk } from "../program-sdk";
+import { stableClusterId } from "../stored-cluster";
 import { HostOptionsTranslator, type WithOptions } from "./hosts";
 
 export const CLUSTER_TYPE = "mke:index:Cluster";
@@ -118,7 +119,8 @@ export class Cluster extends sdk.ComponentResource {
 
 /** Contacts the cluster only if the control plane has no hosts. */
 function clusterIdOf({ nodes, cluster }: MkeControlPlane): pulumi.Output<string> {
-    return Object.values(nodes)[0]?.clusterId ?? getClusterOutput({ cluster }).id;
+    const [first] = Object.values(nodes);
+    return first === undefined ? getClusterOutput({ cluster }).id : stableClusterId(cluster, first.clusterId);
 }
 
 /**

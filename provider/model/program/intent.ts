@@ -13,6 +13,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { type RawObject, isObject, objectOrEmpty, asString, asNumber } from "../raw-object";
 import type { BootstrapTicket } from "../membership/bootstrap";
 import type { CascadeLimit } from "./cascade";
+import type { StoredKubeconfig } from "./kubernetes-providers";
 import type { NodeKind } from "../inputs";
 import type { KnownNode } from "../outputs";
 
@@ -63,6 +64,8 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly machine?: RawObject;
     /** `hooks`, `maintenance` or `drain` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
+    /** The kubeconfigs of the stack's Kubernetes providers without a `clusterIdentifier`. Only a program can decrypt them. */
+    readonly unpinnedKubeconfigs?: readonly StoredKubeconfig[];
     /** The URNs of the node's dependencies that Pulumi is going to create or replace. Sent only in a preview. */
     readonly pendingDependencies?: readonly string[];
 }
@@ -129,6 +132,9 @@ export function parseIntent(value: unknown): NodeIntent {
         machine: asObject(raw.machine),
         hasSecretCommands: asBoolean(raw.hasSecretCommands),
         pendingDependencies: Array.isArray(raw.pendingDependencies) ? raw.pendingDependencies.map(String) : undefined,
+        unpinnedKubeconfigs: Array.isArray(raw.unpinnedKubeconfigs)
+            ? (raw.unpinnedKubeconfigs as StoredKubeconfig[])
+            : undefined,
         hosts: asString(raw.hosts),
         hostCount: asNumber(raw.hostCount),
         settings: asObject(raw.settings),

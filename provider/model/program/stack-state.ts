@@ -51,7 +51,7 @@ export function parseStackExport(text: string): StackState | UnreadableState {
     };
 }
 
-function toStoredResource(value: unknown): StoredResource {
+export function toStoredResource(value: unknown): StoredResource {
     const resource = objectOrEmpty(value);
     return {
         urn: String(resource["urn"]),

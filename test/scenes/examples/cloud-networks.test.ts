@@ -52,6 +52,7 @@ async function declaredBy(
                 ec2: { Instance, getInstancesOutput: () => ({ ids: output }) },
                 compute: { Instance },
             }),
+            "@pulumi/kubernetes": {},
             "@pulumi/pulumi": { Config, all: () => output },
             "pulumi-mke": Object.fromEntries(
                 ["MkeControlPlane", "MkeWorkerPool", "MkeControllerNode", "MkeWorkerNode"].map((type) => [

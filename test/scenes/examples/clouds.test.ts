@@ -5,6 +5,7 @@ import { assertTranscript } from "../../docs/transcripts";
 import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { Simulation } from "../../world/sim/simulation";
+import { KUBERNETES } from "../e2e/kubernetes";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
 import { describeEngine, type EndToEndScene, watchVoters } from "../e2e/scene";
 import { cloudPackages } from "./cloud-packages";
@@ -75,7 +76,10 @@ describeEngine("the examples with machines of a cloud", (start) => {
         const scene = await start([], { isBlank: true });
         const { sim, engine } = scene;
         cloud = await Cloud.start(sim, "c1");
-        const program = exampleProgram(sim, "ec2-nodes", packagesOf(cloud, sim));
+        const program = exampleProgram(sim, "ec2-nodes", {
+            ...packagesOf(cloud, sim),
+            "@pulumi/kubernetes": KUBERNETES,
+        });
         await configure(scene, "old");
         const [, nodes = ""] = /--exclude '(.+?)'/.exec(textOf("ec2-nodes", "README.md")) ?? [];
         await engine.up(program, { exclude: [nodes] });
@@ -84,10 +88,16 @@ describeEngine("the examples with machines of a cloud", (start) => {
         sim.bootstrapController(first.name, { spec: { api: { externalAddress: BALANCER } } });
         await engine.up(program);
         assert.equal(sim.members().length, 3);
+        await engine.configure({ "mke:namespace": "shop" });
+        await engine.up(program);
+        const provider = await engine.outputsOf("cluster");
+        assert.equal(provider["clusterIdentifier"], sim.cluster.id);
+        assert.deepEqual(await engine.resourceNames("Namespace"), ["app"]);
         const voters = watchVoters(scene);
         await configure(scene, "new");
         await engine.up(program);
         assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
+        assert.deepEqual(await engine.outputsOf("cluster"), provider);
         assert.doesNotMatch(engine.output.join("\n"), LOSS_WARNING);
         assert.deepEqual(
             cloud.ended.map(({ left }) => left),

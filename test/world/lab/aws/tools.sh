@@ -1,5 +1,5 @@
 #!/bin/bash
-# Installs moto, Terraform's AWS provider, @pulumi/aws and the plugin of plugin.go into DIR, for the ec2* scenes.
+# Installs moto, Terraform's AWS provider, the examples' packages and the plugin of plugin.go into DIR, for the ec2* scenes.
 #   tools.sh DIR      then set LAB_AWS to DIR
 # Requires Python, micromamba, npm and Go. Tools that exist in DIR are kept, but the plugin is always rebuilt.
 set -euo pipefail
@@ -18,7 +18,8 @@ fi
 ln -sf "$DIR"/terraform/plugins/*/hashicorp/aws/"$PROVIDER"/*/terraform-provider-aws_* "$DIR/terraform/provider"
 
 [ -e "$DIR/sdk/node_modules/@pulumi/aws" ] || npm install --silent --prefix "$DIR/sdk" --ignore-scripts "@pulumi/aws@$SDK"
-# @pulumi/aws must use the same copy of @pulumi/pulumi as the program.
+[ -e "$DIR/sdk/node_modules/@pulumi/kubernetes" ] || npm install --silent --prefix "$DIR/sdk" --ignore-scripts @pulumi/kubernetes@4
+# Both must use the same copy of @pulumi/pulumi as the program.
 rm -rf "$DIR/sdk/node_modules/@pulumi/pulumi"
 
 cd "$W"
