@@ -1,28 +1,19 @@
 /**
  * Error classes. The summary of a message (message.ts) is `<stage> on <host>: <what failed> (exit N)`, and its evidence
- * is the abridged output. The code that creates an error states its kind, and the code that catches it names the kinds
+ * is abridged. The code that creates an error states its kind, and the code that catches it names the kinds
  * that it handles.
  */
 
 import { runbookLink, type Topic } from "./topics";
-import { formatMessage } from "./message";
+import { type Advice, type Effect, formatMessage, type Message, splitLines } from "./message";
 import { firstLine, printable } from "./text";
+
+export type { Advice, Effect };
 
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
 const OUTPUT_LINES = 12;
 /** The evidence may start with a quoted cause, or with the first of several findings. */
 const LEADING_LINES = 2;
-
-/**
- * A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the
- * sentence.
- */
-export interface Effect {
-    readonly effect: string;
-}
-
-/** The ways on, in the order in which they are printed. Each starts a line. */
-export type Advice = string | Effect | undefined | readonly Advice[];
 
 /**
  * The sentence for a failure that precedes the operation's first change. It mentions only this node, because the run
@@ -38,11 +29,9 @@ export function nothingChangedNote(hasEarlierChanges: boolean): Effect {
  * Why an operation cannot proceed. A planner returns it as a `Refusal`, every error carries one, and dry runs report
  * it.
  */
-export interface Diagnosis {
+export interface Diagnosis extends Message {
     /** The stage in the error message; default `planning the operation`. */
     readonly stage?: string;
-    /** One clause, e.g. `etcd would lose its quorum`. */
-    readonly what: string;
     /** The supporting observations, one per line. */
     readonly evidence: readonly string[];
     /** The next step, if it needs no runbook. */
@@ -50,18 +39,14 @@ export interface Diagnosis {
     readonly topic?: Topic;
 }
 
-export interface ErrorDetails {
+export interface ErrorDetails extends Message {
     /** What was being done, as in the log: `joining etcd`. */
     readonly stage: string;
     /** The host's address. Absent if the error does not concern a single host. */
     readonly host?: string | undefined;
-    /** What failed, in one clause. */
-    readonly what: string;
     readonly exitCode?: number | undefined;
-    /** Output of the failed command. Callers pass only text that holds no secret. */
-    readonly output?: string | undefined;
-    /** What the reader should do now. */
-    readonly advice?: Advice;
+    /** The former name of `evidence`. */
+    readonly output?: string;
     /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
     readonly timeoutsToRaise?: readonly string[] | undefined;
     /** The section of the runbook that covers diagnosis and repair. */
@@ -142,9 +127,14 @@ export abstract class MkeError extends Error {
         return this.details.topic;
     }
 
+    /** Unabridged. For a failed command, this is its output. */
+    get evidence(): string {
+        return splitLines(this.details.evidence ?? this.details.output).join("\n");
+    }
+
     get diagnosis(): Diagnosis {
-        const { stage, what, output = "", topic } = this.details;
-        const evidence = output.split("\n").filter((line) => line !== "");
+        const { stage, what, topic } = this.details;
+        const evidence = splitLines(this.evidence).filter((line) => line !== "");
         const advice = flattenAdvice(this.details.advice).filter((sentence) => typeof sentence === "string");
         return {
             stage,
@@ -341,21 +331,18 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 }
 
 function formatErrorMessage(details: ErrorDetails): string {
-    const { output = "", advice, followsFailure = false } = details;
+    const { evidence = details.output, advice, followsFailure = false } = details;
     const topic = followsFailure ? undefined : details.topic;
     const message = formatMessage({
         what: summaryOf(details),
-        evidence: abridge(output),
-        advice: [adviceText(advice), topic && runbookLink(topic)],
+        evidence: abridge(splitLines(evidence)),
+        advice: [advice, topic && runbookLink(topic)],
     });
     return printable(message);
 }
 
-function abridge(text: string): string[] {
-    const lines = text
-        .split("\n")
-        .map((line) => line.trimEnd())
-        .filter((line) => line !== "");
+function abridge(evidence: readonly string[]): string[] {
+    const lines = evidence.map((line) => line.trimEnd()).filter((line) => line !== "");
     const omittedCount = lines.length - LEADING_LINES - OUTPUT_LINES;
     if (omittedCount <= 1) return lines;
     return [...lines.slice(0, LEADING_LINES), `… ${omittedCount} more lines`, ...lines.slice(-OUTPUT_LINES)];

@@ -8,6 +8,17 @@
  *     Or keep this node.
  */
 
+/**
+ * A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the
+ * sentence.
+ */
+export interface Effect {
+    readonly effect: string;
+}
+
+/** The ways on, in the order in which they are printed. Each starts a line. */
+export type Advice = string | Effect | undefined | readonly Advice[];
+
 /** Text that is printed line by line. Undefined and empty entries are left out. */
 export type Lines = string | undefined | readonly Lines[];
 
@@ -17,10 +28,10 @@ export interface Message {
      * It is printed as written. Lists and quoted errors belong in `evidence`.
      */
     readonly what: string;
-    /** The observations that support it. */
+    /** The observations that support it, such as a command's output. Callers pass only text that holds no secret. */
     readonly evidence?: Lines;
     /** Each way on, the likeliest first. */
-    readonly advice?: Lines;
+    readonly advice?: Advice;
 }
 
 export function formatMessage({ what, evidence, advice }: Message): string {
@@ -43,9 +54,10 @@ export function withSummarySuffix(text: string, suffix: string): string {
     return [summary + suffix, ...others].join("\n");
 }
 
-function splitLines(lines: Lines): string[] {
+export function splitLines(lines: Lines | Advice): string[] {
     if (lines === undefined || lines === "") return [];
-    return typeof lines === "string" ? lines.split("\n") : lines.flatMap(splitLines);
+    if (typeof lines === "string") return lines.split("\n");
+    return "effect" in lines ? splitLines(lines.effect) : lines.flatMap(splitLines);
 }
 
 function indented(lines: Lines, width: number): string[] {

@@ -242,7 +242,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         stage: FIND_HELPER_STAGE,
         host: isNewCluster ? target : undefined,
         what: describeFailure(reportedCandidates, isNewCluster),
-        output,
+        evidence: output,
         advice,
         cause: reportedCandidates.find(({ hardenedHostError }) => hardenedHostError)?.hardenedHostError,
         isTransient: mayBeBriefOutage(context, reportedCandidates),

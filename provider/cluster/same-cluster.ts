@@ -107,7 +107,7 @@ function differentClustersError(identities: readonly ClusterIdentity[]): Refused
         what: haveSameIdAndCa
             ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",
-        output: identities.map(describeIdentity).join("\n"),
+        evidence: identities.map(describeIdentity),
         advice: [
             haveSameIdAndCa
                 ? adviceText([

@@ -68,7 +68,7 @@ export function invalidFileError(file: string, errors: readonly Diagnostic[]): I
     return new InputError({
         stage: `reading ${file}`,
         what: `found ${formatCount(lines.length, "error")}${truncationNote}`,
-        output: lines.slice(0, MAX_ERRORS_SHOWN).join("\n"),
+        evidence: lines.slice(0, MAX_ERRORS_SHOWN),
         advice: "Correct the file. No host was contacted.",
     });
 }

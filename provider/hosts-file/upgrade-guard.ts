@@ -84,7 +84,7 @@ export function refuseChangedMeanings(
         stage: `reading ${options.name}`,
         what: "the file requires the option strict: true",
         // One line for each kind of setting, so that none is cut off.
-        output: formatWarnings(options.name, diagnostics.errors).join("\n"),
+        evidence: formatWarnings(options.name, diagnostics.errors),
         advice:
             "Pass { strict: true } to hostsFromFile, and read `pulumi preview` before you run `pulumi up`: without " +
             "the option, pulumi-mke 0.15.0 and older ignored or misread these settings. No host was contacted.",

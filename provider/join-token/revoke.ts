@@ -79,7 +79,7 @@ function notRevokedError({ details }: MkeError, { tokenId, expiresAt, owner }: J
         stage: STAGE,
         host: details.host,
         what: `token ${tokenId} may stay valid ${expiresAt === undefined ? "forever" : `until ${expiresAt}`}: ${details.what}`,
-        output: details.output,
+        evidence: details.evidence,
         advice: adviceText([
             "Run the command again when a controller is reachable.",
             "If the controllers or their keys have changed, first run `pulumi up` with the token in the program.",

@@ -107,7 +107,7 @@ export function lockHeldError(
     return new LockError({
         stage: STAGE,
         what: `${blocker.name} is held by ${blocker.holder} (${isStale ? "stale" : describeWait(timeoutSeconds)})`,
-        output: [`held ${describeTenure(blocker, clock.wall())}`, ...(isStale ? [staleEvidence] : [])].join("\n"),
+        evidence: [`held ${describeTenure(blocker, clock.wall())}`, ...(isStale ? [staleEvidence] : [])],
         advice: isStale
             ? [
                   "If that operation is definitely no longer running, set `lock.adoptStale: true` and run again.",

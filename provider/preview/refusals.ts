@@ -76,7 +76,7 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
         minControllersAdvice(voters, isComponent),
         "If the controller is down, run `pulumi refresh` first.",
         UNLISTED_CONTROLLERS_ADVICE,
-    ]).withDetails({ output: `changing ${replaces.join(", ")} removes the controller before its successor joins` });
+    ]).withDetails({ evidence: `changing ${replaces.join(", ")} removes the controller before its successor joins` });
 }
 
 /**

@@ -94,11 +94,10 @@ async function restoreArchive(
 }
 
 function toRefusedError({ what, evidence, advice = "" }: Refusal, outcomeMessage: string): RefusedError {
-    const output = evidence.join("\n");
     return new RefusedError({
         stage: "planning the restore",
         what,
-        output,
+        evidence,
         advice: adviceText([outcomeMessage, advice]),
     });
 }

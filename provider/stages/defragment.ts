@@ -99,11 +99,10 @@ async function selectNextMember(
             const { what, evidence, advice = "", topic } = step;
             const outcome =
                 finishedIds.size === 0 ? "Nothing was changed." : "The remaining members were not defragmented.";
-            const output = evidence.join("\n");
             throw new RefusedError({
                 stage: DEFRAG_STAGE,
                 what,
-                output,
+                evidence,
                 advice: `${outcome} ${advice}`.trim(),
                 topic,
             });

@@ -191,7 +191,7 @@ export async function runCommands(
         });
         const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);
         if (exitCode !== 0)
-            throw new CommandError({ ...errorDetails, what: `${name} failed`, exitCode, output: redacted });
+            throw new CommandError({ ...errorDetails, what: `${name} failed`, exitCode, evidence: redacted });
         // For example, "beforeAdd[0]" for "hooks.beforeAdd[0]".
         const shortName = name.slice(name.indexOf(".") + 1);
         redacted

@@ -22,7 +22,7 @@ const details = { stage: "joining etcd", host: "10.0.0.3", what: "k0s does not s
 
 describe("an error's message", () => {
     it("has the stage, host, failure and exit code, then the output, then the advice", () => {
-        const error = new CommandError({ ...details, exitCode: 2, output: "one\ntwo\n", advice: "Do this." });
+        const error = new CommandError({ ...details, exitCode: 2, evidence: "one\ntwo\n", advice: "Do this." });
         assert.equal(error.message, "joining etcd on 10.0.0.3: k0s does not stay up (exit 2)\n  one\n  two\nDo this.");
     });
 
@@ -32,7 +32,7 @@ describe("an error's message", () => {
 
     it("keeps the first two and the last twelve non-empty lines of output, and counts the others", () => {
         const output = [...Array(20).keys()].map((number) => `line ${number}  \n\n`).join("");
-        const lines = new CommandError({ ...details, output }).message.split("\n").slice(1);
+        const lines = new CommandError({ ...details, evidence: output }).message.split("\n").slice(1);
         assert.deepEqual(lines.slice(0, 4), ["  line 0", "  line 1", "  … 6 more lines", "  line 8"]);
         assert.deepEqual([lines.length, lines.at(-1)], [15, "  line 19"]);
     });
@@ -53,7 +53,7 @@ describe("an error's message", () => {
 
     it("states what was changed in its message, but not in the diagnosis that a dry run reports", () => {
         const advice = ["Fix it.", nothingChangedNote(false)];
-        const error = new RefusedError({ ...details, output: "one\ntwo\n", advice }).withAddedAdvice("Run again.");
+        const error = new RefusedError({ ...details, evidence: "one\ntwo\n", advice }).withAddedAdvice("Run again.");
         assert.match(error.message, /\nFix it\.\nNothing was changed on this node\.\nRun again\.$/);
         const { stage, what } = details;
         assert.deepEqual(error.diagnosis, { stage, what, evidence: ["one", "two"], advice: "Fix it.\nRun again." });

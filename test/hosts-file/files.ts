@@ -35,7 +35,7 @@ export function errorsOf(content: string | Buffer, options: ReadOptions = {}): s
         read(content, options);
     } catch (error) {
         assert.ok(error instanceof InputError, String(error));
-        return error.details.output ?? "";
+        return error.evidence;
     }
     return assert.fail("the file was accepted");
 }

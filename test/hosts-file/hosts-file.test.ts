@@ -24,7 +24,7 @@ function mistakesIn(text: string): string[] {
         return [];
     } catch (error) {
         assert.ok(error instanceof InputError);
-        return (error.details.output ?? "").split("\n");
+        return error.evidence.split("\n");
     }
 }
 

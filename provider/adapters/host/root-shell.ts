@@ -119,8 +119,8 @@ export class RootShell {
         const success = this.awaitUnlessAborted(task, task.exit).then((status) => {
             if (status.code === 0) return;
             if (status.code === undefined) throw this.interruptedError(stage, status);
-            const output = withoutHeartbeats(task.stderr.toString());
-            throw new CommandError({ stage, host: this.host, what: "failed", exitCode: status.code, output });
+            const evidence = withoutHeartbeats(task.stderr.toString());
+            throw new CommandError({ stage, host: this.host, what: "failed", exitCode: status.code, evidence });
         });
         // The script may fail before the caller awaits it.
         success.catch(() => undefined);
@@ -186,7 +186,7 @@ export class RootShell {
                 host: this.host,
                 what: `cannot write ${path}, or it no longer exists`,
                 exitCode: status.code,
-                output: task.stderr.toString(),
+                evidence: task.stderr.toString(),
             });
         }
         return { size, sha256: expected.sha256?.toLowerCase() ?? hash.digest("hex") };
@@ -307,7 +307,7 @@ export class RootShell {
             stage,
             host: this.host,
             exitCode,
-            output: stderr.trim() === "" ? stdout : stderr,
+            evidence: stderr.trim() === "" ? stdout : stderr,
             ...diagnoseRootFailure({ user: this.user, access: this.access, exitCode, stderr }),
         });
     }

@@ -183,7 +183,7 @@ export abstract class SshHostView implements HostView {
         activeGuard?.throwOnMismatch(outcome, stage, this.address);
         const { exitCode, stdout, stderr } = outcome;
         if (exitCode === 0) return stdout;
-        throw new CommandError({ stage, host: this.address, what: failureMessage, exitCode, output: stderr });
+        throw new CommandError({ stage, host: this.address, what: failureMessage, exitCode, evidence: stderr });
     }
 
     /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */

@@ -134,7 +134,7 @@ export class DialFailureDiagnoser {
     rejectedLoginError({
         advice,
         ...details
-    }: Pick<ErrorDetails, "output" | "cause"> & { readonly advice: string }): ConnectionError {
+    }: Pick<ErrorDetails, "evidence" | "cause"> & { readonly advice: string }): ConnectionError {
         const { unansweredPrompt } = this.prompts;
         const promptNote =
             unansweredPrompt === undefined
@@ -158,7 +158,7 @@ export class DialFailureDiagnoser {
                 "Check `connection.user` and the credentials, and that the public key is in the user's authorized_keys.",
                 agentNote,
             ]),
-            output: skipped.length === 0 ? undefined : skipped.join("\n"),
+            evidence: skipped,
             cause,
         });
     }
@@ -166,7 +166,7 @@ export class DialFailureDiagnoser {
     /** Another attempt cannot help, because the offered algorithms will not change. */
     private algorithmMismatchError({ what, evidence, setting }: AlgorithmMismatch, cause: Error): ConnectionError {
         return this.connectionError(what, {
-            output: evidence,
+            evidence,
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             kind: "no-access",
             cause,

@@ -38,7 +38,7 @@ export function changedHostError(
         stage: "connecting",
         host,
         what: `a different machine responded${address === host ? "" : ` at ${address}`}`,
-        output: `when this operation began, the host key was ${hostKey.type} ${hostKey.fingerprint}\nnow it is ${presentedKeys}`,
+        evidence: `when this operation began, the host key was ${hostKey.type} ${hostKey.fingerprint}\nnow it is ${presentedKeys}`,
         advice: adviceText([
             "Nothing was changed on that machine.",
             "During the operation, the address was reassigned or the machine got a new host key.",

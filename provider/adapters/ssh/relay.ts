@@ -113,7 +113,7 @@ export class Relay {
             ...this.context,
             what: 'the command of `connection.tunnel: "command"` does not work on this host',
             exitCode,
-            output: `${this.output}\n${this.stderr.toString()}`,
+            evidence: `${this.output}\n${this.stderr.toString()}`,
             advice: adviceText([
                 "The SSH user must be able to run `cat` and a `bash` that supports /dev/tcp, without sudo.",
                 "Install them, or allow port forwarding in sshd and remove `connection.tunnel`.",

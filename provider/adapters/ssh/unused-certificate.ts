@@ -33,9 +33,9 @@ export async function adviseOnCertificate(error: MkeError, sources: CertificateS
     if (source === undefined && agentSocket !== undefined && (await hasCertificate(agentSocket)))
         source = "the SSH agent";
     if (source === undefined) return error;
-    const { output = "", advice } = error.details;
+    const { evidence, advice } = error.details;
     return error.withDetails({
-        output: `${output}\nthe certificate in ${source} was not used`,
+        evidence: [evidence, `the certificate in ${source} was not used`],
         advice: [USE_CLIENT_ADVICE, usesOpenSsh ? undefined : NEW_TO_OPENSSH_ADVICE, WITHOUT_CERTIFICATE, advice],
         isHardened: true,
     });

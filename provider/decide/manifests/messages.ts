@@ -24,7 +24,7 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     if (moved.length > 0)
         return {
             what: `k0s would delete ${formatCount(moved.length, "object")} in a move to another stack`,
-            output: describeObjects(moved),
+            evidence: describeObjects(moved),
             advice: describeSafeMove(moved),
             topic,
         };
@@ -33,7 +33,7 @@ export function findRefusal(stacks: readonly PlannedStack[]): Omit<ErrorDetails,
     const { facts, plan } = refused;
     return {
         what: `k0s would delete ${formatCount(plan.lacking.length, "object")}, which this controller's manifests in the stack ${facts.name} would lack`,
-        output: describeObjects(plan.lacking),
+        evidence: describeObjects(plan.lacking),
         advice: [
             "Add those objects to a manifest of that stack in `files`.",
             adviceToPaste("To keep an object without a manifest, run:", `kubectl label <kind> <name> ${STACK_LABEL}-`),

@@ -86,7 +86,7 @@ export function toRefusedError(refusal: Refusal, host: string | undefined): Refu
         stage,
         host,
         what,
-        output: evidence.join("\n"),
+        evidence,
         advice: [effect, advice],
         topic,
         matrixCell,

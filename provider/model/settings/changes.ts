@@ -164,7 +164,7 @@ export function refuseFixedSettings(
     return {
         stage: "comparing k0s settings",
         what: `${refused.map(({ name }) => name).join(", ")} cannot be changed in a running cluster`,
-        output: refused.map(({ name, note = "" }) => `${name}: ${note}`).join("\n"),
+        evidence: refused.map(({ name, note = "" }) => `${name}: ${note}`),
         advice: ["Give it the value that the cluster has.", allowSettingsAdvice("For a planned migration", names)],
         topic: "k0s-settings",
     };

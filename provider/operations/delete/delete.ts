@@ -296,7 +296,7 @@ function notResetError(host: string, { what, evidence, advice = "", topic }: Ref
         host,
         topic,
         what: `the host was not reset: ${what}`,
-        output: evidence.join("\n"),
+        evidence,
         advice: ["The node has left the cluster; only the reset of its host remains.", advice],
     });
 }

@@ -52,7 +52,7 @@ export const requireRoute = stage(
                 stage: STAGE,
                 host: inputs.host,
                 what: "it stays in the cluster, because clients would lose their route to the API",
-                output: loss.what,
+                evidence: loss.what,
                 advice: [nothingChangedNote(wasAlreadyChanged), loss.advice, ACCEPT_ADVICE, ...storeAdvice],
                 topic: "stranded-workers",
             });

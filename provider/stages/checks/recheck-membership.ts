@@ -100,7 +100,7 @@ function requireQuorum(
             stage,
             host: operation.inputs.host,
             what: decision.why,
-            output: facts.members.map(describeMemberHealth).join("\n"),
+            evidence: facts.members.map(describeMemberHealth),
             advice: adviceText([
                 "This changed while the operation was under way; etcd was not touched.",
                 decision.advice,

@@ -143,7 +143,7 @@ function refuseInvalidFile(operation: HostOperation, { path, text, flags }: File
         throw hostRefusal(operation, {
             stage: STAGE,
             what: `the API server could not start with ${path}`,
-            output: problems.join("\n"),
+            evidence: problems,
             advice: [
                 "Correct the file in `files`, or on each controller if it was written or edited there.",
                 "`head -c 32 /dev/urandom | base64` prints a valid secret.",
@@ -198,7 +198,7 @@ async function refuseDroppedKeys(
     throw hostRefusal(operation, {
         stage: STAGE,
         what: `${path === "" ? "a k0s.yaml without encryption" : path} would make stored objects unreadable`,
-        output: dropped.map(describeDroppedKey).join("\n"),
+        evidence: dropped.map(describeDroppedKey),
         advice: adviseOnDroppedKeys(dropped, uninspected),
         topic: "k0s-settings",
     });

@@ -18,7 +18,7 @@ export function refuseLostConfiguration(operation: HostOperation, stage: string)
     throw hostRefusal(operation, {
         stage,
         what: `k0s on ${helperController.address} was started with ${missingConfigPath}, and that file is gone`,
-        output: "cannot determine the configuration for the new controller",
+        evidence: "cannot determine the configuration for the new controller",
         advice: "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
         topic: "configuration-files",
     });

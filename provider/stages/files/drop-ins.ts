@@ -86,7 +86,7 @@ export const checkDropIns = onlyIf(
         throw hostRefusal(operation, {
             stage: STAGE,
             what: "k0s would fail at its next start",
-            output: refusals.join("\n"),
+            evidence: refusals,
             advice: `${FIX_ADVICE}, then run again.`,
         });
     }),

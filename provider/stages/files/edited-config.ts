@@ -41,7 +41,7 @@ export async function requireNoFixedEdit(
     throw hostRefusal(operation, {
         stage: "checking the next start of k0s",
         what: "k0s would not come back as it was",
-        output: names.map(describeEdit).join("\n"),
+        evidence: names.map(describeEdit),
         advice: [`Restore the value from ${RUNTIME_CONFIG}.`, allowSettingsAdvice("For a planned migration", names)],
         topic: "k0s-settings",
     });

@@ -57,7 +57,7 @@ export async function requireReferencedFiles(
     const what = `k0s.yaml ${config ? "would refer" : "refers"} to missing files`;
     const advice = config ? "Create them on this host or revert the change" : RESTORE_FILES_ADVICE;
     throw settingsRefusal(operation, what, {
-        output: describeReferences(missing),
+        evidence: describeReferences(missing),
         advice: `${advice}, then run \`pulumi up\` again.`,
     });
 }
@@ -86,7 +86,7 @@ export async function requireFilesUnreferenced(
         '\nA field that is dropped from `k0sConfig` stays while the controller whose k0s.yaml is copied has it, so override it instead, for example with "".';
     const what = `the update would delete files that k0s still needs`;
     throw settingsRefusal(operation, what, {
-        output: describeReferences(brokenReferences),
+        evidence: describeReferences(brokenReferences),
         advice: `Keep them in \`files\`, or change these settings in the same run.${kind === "controller" ? inheritedFieldAdvice : ""}`,
     });
 }
@@ -112,7 +112,7 @@ export function requireFlagFilesKept(operation: InstallContext): void {
     if (brokenReferences.length === 0) return;
     const what = `the retry would delete files that k0s still needs`;
     throw settingsRefusal(operation, what, {
-        output: describeReferences(brokenReferences),
+        evidence: describeReferences(brokenReferences),
         advice: "Keep them in `files`, or change `installFlags` in the same run.",
     });
 }

@@ -95,7 +95,7 @@ function conflictingRulesError(
         stage: STAGE,
         host: target.address,
         what: "the host has conflicting SELinux file context rules",
-        output: differences.join("\n"),
+        evidence: differences,
         advice: "Remove them with `semanage fcontext -d`, or change them to the required types.",
     });
 }

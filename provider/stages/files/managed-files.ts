@@ -326,7 +326,7 @@ function refuseUnmanagedFiles(operation: InstallContext, stageName: string, path
     throw hostRefusal(operation, {
         stage: stageName,
         what: "`files` would overwrite files that pulumi-mke did not create",
-        output: paths.join(", "),
+        evidence: paths.join(", "),
         advice: [
             "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
             // k0s would delete the objects of a removed manifest, and a key file may be the only copy.

@@ -292,7 +292,7 @@ function refuseMissingOrConflicting(operation: HostOperation, { missing, conflic
         throw hostRefusal(operation, {
             stage: STAGE,
             what: `the configuration refers to files that exist neither on this host nor on ${cluster.helperController.address}`,
-            output: describeReferences(missing),
+            evidence: describeReferences(missing),
             advice: "Create them on this host or remove the references from the configuration.",
             topic: TOPIC,
         });
@@ -301,7 +301,7 @@ function refuseMissingOrConflicting(operation: HostOperation, { missing, conflic
         throw hostRefusal(operation, {
             stage: STAGE,
             what: `files on the host differ from those on ${cluster.helperController.address}, and pulumi-mke did not create them`,
-            output: describeReferences(conflicting),
+            evidence: describeReferences(conflicting),
             advice: "Remove them, make them identical, or use other paths in `k0sConfig`.",
             topic: TOPIC,
         });

@@ -63,7 +63,7 @@ async function failingProcessError(
         stage: STAGE,
         host: target.address,
         what: failing.map(describeFailingProcess).join("; "),
-        output: errors.map((line) => redactComponentMessage(line, inputs)).join("\n"),
+        evidence: errors.map((line) => redactComponentMessage(line, inputs)),
         advice: [
             "Correct its arguments in `k0sConfig`; set one to `null` to remove it from k0s.yaml.",
             acceptNodeAdvice(nodeName),

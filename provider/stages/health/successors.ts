@@ -146,7 +146,7 @@ function successorNotReadyError(
         stage: STAGE,
         host: operation.inputs.host,
         what: `it stays in the cluster, because the new ${unreadySuccessors.length > 1 ? "nodes" : "node"} ${nameList} cannot do its work yet`,
-        output: details.what,
+        evidence: details.what,
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
             `Fix ${nameList} and run \`pulumi up --refresh\`, or revert the change.`,

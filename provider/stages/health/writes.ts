@@ -47,7 +47,7 @@ export function outageError(
         stage: STAGE,
         host: target.address,
         what: `the controller no longer ${isUnreadable ? "reads Secrets" : "accepts writes"}: ${reason}`,
-        output: evidence.join("\n") || output,
+        evidence: evidence.join("\n") || output,
         topic: "k0s-settings",
     });
 }

@@ -76,7 +76,7 @@ async function failIfAddressTaken(
         stage: STAGE,
         host: target.address,
         what: `etcd still lists an older member at ${peerAddress}, so this join can never succeed`,
-        output: redactSecrets(journal, inputs),
+        evidence: redactSecrets(journal, inputs),
         topic: "member-on-wiped-host",
     });
 }

@@ -33,7 +33,7 @@ export const verifyEtcdCluster = stage(
                     stage: "verifying the etcd cluster",
                     host: target.address,
                     what: "its etcd is not the member that the cluster lists at its address",
-                    output: [
+                    evidence: [
                         `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}`,
                         `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ` +
                             `${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,

@@ -174,7 +174,7 @@ async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline
         stage: CHECK_FILES_STAGE,
         host: target.address,
         what: "the backup would overwrite files that pulumi-mke did not create",
-        output: conflictingFiles.map(({ path }) => path).join(", "),
+        evidence: conflictingFiles.map(({ path }) => path).join(", "),
         advice: "Move them away, then run the command again.",
     });
 }

@@ -64,7 +64,7 @@ export async function requireRestoredKeys(operation: HostOperation): Promise<voi
         stage: "checking files",
         host: inputs.host,
         what: `${path} in \`files\` would make data of the restored cluster unreadable`,
-        output: conflicts.join("\n"),
+        evidence: conflicts,
         advice: [
             nothingChangedNote(wasAlreadyChanged),
             `Put ${requiredKeys} first in the program's file, and run \`pulumi up\` again.`,

@@ -31,7 +31,7 @@ export function pollRestoredCluster<T>(
         try {
             return await withCluster(request, deadline, action);
         } catch (error) {
-            if (isFailure(error)) return { pendingReason: error.details.output || reasonOf(error) };
+            if (isFailure(error)) return { pendingReason: error.evidence || reasonOf(error) };
             throw error;
         }
     };

@@ -31,7 +31,7 @@ export async function failIfCrashLooping(
         stage,
         host: target.address,
         what: `k0s does not stay up (${state.active}, ${state.restarts} restarts)`,
-        output: errors.join("\n") || redactSecrets(lastLines, inputs),
+        evidence: errors.join("\n") || redactSecrets(lastLines, inputs),
         advice: `${adviceFromJournal([...errors, lastLines].join("\n"), operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
     });
 }

@@ -78,7 +78,7 @@ export const waitForCluster = loggedStage(
         const poll = async (): Promise<PollResult<string>> => {
             await failIfCrashLooping(bootstrapNode, { stage: WAIT_STAGE, restarts: MAX_RESTARTS }, deadline);
             return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
-                if (isFailure(error)) return { pendingReason: error.details.output ?? reasonOf(error) };
+                if (isFailure(error)) return { pendingReason: error.evidence || reasonOf(error) };
                 throw error;
             });
         };

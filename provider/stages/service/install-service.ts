@@ -65,7 +65,7 @@ async function revokeTokenWithRetries(operation: HostOperation, tokenId: string,
                 await revokeJoinToken(operation, tokenId, deadline);
                 return { done: true };
             } catch (error) {
-                if (isFailure(error, "command-failed")) return { pendingReason: error.details.output ?? error.message };
+                if (isFailure(error, "command-failed")) return { pendingReason: error.evidence || error.message };
                 throw error;
             }
         },
@@ -104,8 +104,7 @@ export async function runK0sInstall(
         await target.installService(inputs.k0s.installPath, kind, flags, deadline);
     } catch (error) {
         if (!isFailure(error, "command-failed")) throw error;
-        const output = redactUserValues(error.details.output ?? "", inputs);
-        throw error.withDetails({ output });
+        throw error.withDetails({ evidence: redactUserValues(error.evidence, inputs) });
     }
 }
 

@@ -339,10 +339,9 @@ export async function validateReconfigure(
         );
     } catch (error) {
         if (!isFailure(error, "command-failed")) throw error;
-        const output = error.details.output ?? "";
-        if (SERVICE_EXISTS_ERROR.test(output)) return;
+        if (SERVICE_EXISTS_ERROR.test(error.evidence)) return;
         throw settingsRefusal(operation, "k0s does not accept these settings", {
-            output: redactUserValues(output, inputs),
+            evidence: redactUserValues(error.evidence, inputs),
         });
     } finally {
         if (plan.config !== undefined) await target.removeFiles([TRIAL_CONFIG_PATH], deadline);

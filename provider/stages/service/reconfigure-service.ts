@@ -158,8 +158,15 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
     const restartCheck = mayRestart(members, member);
     const refusalError = (what: string, advice: string, topic: Topic): RefusedError => {
-        const output = members.map(describeMemberHealth).join("\n");
-        return new RefusedError({ stage: RESTART_STAGE, host: operation.target.address, what, output, advice, topic });
+        const evidence = members.map(describeMemberHealth);
+        return new RefusedError({
+            stage: RESTART_STAGE,
+            host: operation.target.address,
+            what,
+            evidence,
+            advice,
+            topic,
+        });
     };
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
     const { data } = operation.hostFacts;

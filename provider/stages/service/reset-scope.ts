@@ -140,7 +140,7 @@ function refuseIfBlocked({ inputs }: HostContext, stage: string, report: ResetRe
     throw new RefusedError({
         ...errorContext,
         what: `cannot preserve files that the reset would delete: ${unpreservable}`,
-        output: preserved?.join("\n"),
+        evidence: preserved,
         advice: `Nothing was deleted. Make ${PRESERVE_DIRECTORY} a writable directory with enough free space (a symlink to another disk works), then run again.`,
     });
 }

@@ -88,7 +88,7 @@ async function requireQuorumDuringRestart(operation: HostOperation, deadline: De
     throw hostRefusal(operation, {
         stage: "restarting k0s",
         what: "etcd would lose its quorum while this controller restarts",
-        output: facts.members.map(describeMemberHealth).join("\n"),
+        evidence: facts.members.map(describeMemberHealth),
         advice: "Repair the other controllers first.",
         topic: "quorum",
     });

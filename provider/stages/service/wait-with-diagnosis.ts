@@ -60,7 +60,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
             host: target.address,
             what: appendCause(result.pendingReason, cause.summary, inputs),
             topic: result.topic,
-            output: formatEvidence(cause, inputs),
+            evidence: formatEvidence(cause, inputs),
             advice: currentAdvice(),
         });
     };
@@ -79,7 +79,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         throw new TimeoutError({
             ...error.details,
             what: appendCause(error.details.what, cause.summary, inputs),
-            output: formatEvidence(cause, inputs),
+            evidence: formatEvidence(cause, inputs),
             advice: currentAdvice(),
         });
     }

@@ -308,7 +308,7 @@ function lackingSettingsError(operation: Operation, stageName: string, verdict: 
         host: inputs.host,
         topic: "undeclared-settings",
         what: `it stays in the cluster, because ${subject} what the program does not declare`,
-        output: describeSettings(lacking),
+        evidence: describeSettings(lacking),
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
             keepAdvice(lacking, where),

@@ -197,7 +197,7 @@ export const validateSettings = stage(
             stage: VALIDATION_STAGE,
             host: target.address,
             what: `k0s ${to} rejects the node's current flags or configuration`,
-            output: redactUserValues(output, inputs),
+            evidence: redactUserValues(output, inputs),
             advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig` in a run of its own, then change `k0s.version`.",
             topic: "upgrade-refused",
         });
@@ -211,7 +211,6 @@ async function captureInstallError(install: Promise<void>): Promise<string | und
         return undefined;
     } catch (error) {
         if (!isFailure(error, "command-failed")) throw error;
-        const { output = "" } = error.details;
-        return SERVICE_EXISTS_ERROR.test(output) ? undefined : output;
+        return SERVICE_EXISTS_ERROR.test(error.evidence) ? undefined : error.evidence;
     }
 }

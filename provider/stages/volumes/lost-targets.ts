@@ -16,13 +16,13 @@ import { findUnreachable } from "./hosts";
 export async function blameLostTargets(operation: Operation, error: MkeError): Promise<MkeError> {
     if (operation.handover === undefined || !isFailure(error, REFUSAL, "timeout")) return error;
     const found = (await bestEffort(readLastCopies(operation))) ?? [];
-    const { what, output = "" } = diagnoseLosses(operation, "it stays in the cluster", found);
-    if (found.length === 0 || [error.details.what, error.details.output].join().includes(output)) return error;
+    const { what, evidence } = diagnoseLosses(operation, "it stays in the cluster", found);
+    if (found.length === 0 || [error.details.what, error.evidence].join().includes(evidence)) return error;
     return new RefusedError({
         ...error.details,
         what,
         // Only the last lines are printed, so the cause comes last.
-        output: [error.details.what, error.details.output, output].join("\n"),
+        evidence: [error.details.what, error.evidence, evidence],
         advice: adviceFor(operation, found),
         timeoutsToRaise: [],
         topic: "workloads",

@@ -138,7 +138,13 @@ describeOverSshd("a login over a real sshd", (scene) => {
         );
         assert.equal(exitCode, 3);
         assert.ok(output.length < 50_000 && output.endsWith("end\n"));
-        const error = new CommandError({ stage: "running a hook", host: HOST, what: "failed", exitCode, output });
+        const error = new CommandError({
+            stage: "running a hook",
+            host: HOST,
+            what: "failed",
+            exitCode,
+            evidence: output,
+        });
         assert.doesNotMatch(error.message, /(?!\n|\t)\p{Cc}/u);
     });
 });

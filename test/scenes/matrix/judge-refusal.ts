@@ -1,3 +1,4 @@
+import { splitLines } from "../../../provider/basics/message";
 import { readRunbook } from "../../../cli/runbook";
 import { messageOf, RefusedError } from "../../../provider/basics/errors";
 import type { DocumentCell } from "./document";
@@ -32,7 +33,7 @@ export async function judgeRefusal(
                 .filter((words) => !message.includes(words))
                 .map((words) => `its error does not say "${words}": ${message}`),
             ...(/scenario|verdict/i.test(firstLine(found)) ? [`its summary has a private term: ${message}`] : []),
-            ...((details.output ?? "") === "" ? ["its error names no evidence"] : []),
+            ...(splitLines(details.evidence).length === 0 ? ["its error names no evidence"] : []),
             ...(topic !== undefined && runbook.includes(`\n## ${topic}\n`) ? [] : ["its error names no runbook topic"]),
         ];
     }

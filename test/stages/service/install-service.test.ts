@@ -244,13 +244,19 @@ describe("the service", () => {
             target: {
                 installService: () =>
                     Promise.reject(
-                        new CommandError({ stage: "installing k0s", host: "c3", what: "failed", exitCode: 1, output }),
+                        new CommandError({
+                            stage: "installing k0s",
+                            host: "c3",
+                            what: "failed",
+                            exitCode: 1,
+                            evidence: output,
+                        }),
                     ),
             },
         };
         await assert.rejects(installService(buildOperation(refusing).operation), (error) => {
             assert.ok(error instanceof CommandError);
-            assert.equal(error.details.output, 'invalid argument "…" for "--labels" flag: "…" is no pair');
+            assert.equal(error.evidence, 'invalid argument "…" for "--labels" flag: "…" is no pair');
             assert.doesNotMatch(`${error.message}${error.stack ?? ""}`, /s3cret/);
             return true;
         });

@@ -214,7 +214,7 @@ describe("validating changed settings with k0s", () => {
     const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/k0s/audit.yaml" } } } };
     const says = (output: string): Partial<Host> => ({
         installService: () =>
-            Promise.reject(new CommandError({ stage: "", what: "k0s install failed", exitCode: 1, output })),
+            Promise.reject(new CommandError({ stage: "", what: "k0s install failed", exitCode: 1, evidence: output })),
     });
     const controller = (output: string, more: OperationFixtureOptions = {}): OperationFixture => {
         const units = { controller: unit([program, "controller", "--config=/etc/k0s/k0s.yaml"]), worker: undefined };

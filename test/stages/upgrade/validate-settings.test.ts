@@ -16,7 +16,11 @@ function workerWith(flag: string): HostContext {
         readFile: async () => Buffer.from(`[Service]\nExecStart=${CHANGE.binary} worker ${flag}=true\n`),
         async installService(binary: string, _: string, flags: readonly string[]) {
             if (binary === CHANGE.binary || !flags.includes(`${flag}=true`)) return;
-            throw new CommandError({ stage: "installing k0s", what: "failed", output: `Error: unknown flag: ${flag}` });
+            throw new CommandError({
+                stage: "installing k0s",
+                what: "failed",
+                evidence: `Error: unknown flag: ${flag}`,
+            });
         },
     };
     const [inputs, log] = [completeInputs("worker", {}), textLog(() => undefined)];

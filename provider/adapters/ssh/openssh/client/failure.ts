@@ -53,7 +53,7 @@ export function explainFailure(failure: FailedLogin, policy: HostKeyPolicy, requ
             verdict.includes("Too many") ? "If the agent has many keys, set `IdentitiesOnly yes`." : undefined,
             `\`ssh -v -o BatchMode=yes ${policy.config.alias}\` shows what is offered.`,
         ]);
-        return diagnoser.rejectedLoginError({ advice, output: notes(CREDENTIAL_NOTE) });
+        return diagnoser.rejectedLoginError({ advice, evidence: notes(CREDENTIAL_NOTE) });
     }
     if (!hasSent || LOCAL_FAULT.test(verdict) || /in revoked keys file/.test(stderr))
         return localFault(policy.config.alias, `\`ssh\` failed: ${summarizeStderr(stderr)}`);
@@ -76,7 +76,7 @@ function untrustedKeyError(
     { stderr, presentedKey }: FailedLogin,
     { config, knownHost }: HostKeyPolicy,
     { diagnoser }: LoginRequest,
-    output: string | undefined,
+    evidence: string | undefined,
 ): MkeError {
     const knownHostsError = presentedKey && knownHost?.errorForKey(presentedKey);
     if (knownHostsError instanceof HostKeyError) return knownHostsError;
@@ -86,13 +86,13 @@ function untrustedKeyError(
             stage: "connecting",
             host: config.alias,
             what: `\`ssh\` reports that the host key${key} has changed or is revoked`,
-            output: summarizeStderr(stderr),
+            evidence: summarizeStderr(stderr),
             advice: "If the machine has a new key, update the known hosts. Otherwise, stop: this may be a man-in-the-middle attack.",
         });
     }
     // Not a HostKeyError: a missing entry or an expired certificate is no evidence of a different machine.
     return diagnoser.connectionError(`known_hosts has neither the host key${key} nor an authority that certifies it`, {
-        output,
+        evidence,
         advice: "Renew the host's certificate, add its key or its authority to known_hosts, or set `connection.hostKey`.",
         kind: "no-access",
     });
