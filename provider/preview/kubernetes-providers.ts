@@ -78,7 +78,7 @@ function providerError(host: string | undefined, urns: readonly string[], reason
         stage: "planning the change",
         host,
         what: "Pulumi would replace a Kubernetes provider, and delete everything that it has deployed",
-        output: urns.map((urn) => `provider ${JSON.stringify(nameOfUrn(urn))}: ${reason}`).join("\n"),
+        evidence: urns.map((urn) => `provider ${JSON.stringify(nameOfUrn(urn))}: ${reason}`).join("\n"),
         advice,
         topic: "kubernetes-provider",
     });
