@@ -217,6 +217,8 @@ export interface KubeWorkloads {
 export interface KubePodStarts {
     /** Undefined if the pod is missing. */
     pullSpecOf(pod: ObjectName): Promise<PullSpec | undefined>;
+    /** The pod's replacement, as admission would store it. Undefined if the owner's template is unknown. Throws a rejection. */
+    dryRunNextPod(pod: Pick<WorkloadPod, "owner">): Promise<PullSpec | undefined>;
     /** The image names in the Node's status. By default, a kubelet lists only its 50 largest images. */
     imagesOn(nodeName: string): Promise<readonly string[]>;
     /** Returns false if admission has altered the pod's containers. */

@@ -3,7 +3,6 @@ import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from ".
 import { parseSelectorRequirements } from "./budgets";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
-import { findCondition } from "./parse";
 import type { KubeRequester } from "./requester";
 
 const DELETED: OwnerObject = {
@@ -31,11 +30,9 @@ export class OwnerClient {
     /** Undefined if the API server does not serve the owner's kind, or fails to return a custom resource. */
     async findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
         if (!isBuiltIn(owner)) return unlessRejected(this.findCustom(owner));
-        const object = await this.read(pathOf(owner, { name: `${owner.kind.toLowerCase()}s`, isNamespaced: true }));
+        const object = await this.read(builtInPathOf(owner));
         if (object === undefined || object.object("metadata").has("deletionTimestamp")) return DELETED;
         const spec = object.object("spec");
-        const failure = findCondition(object.object("status"), "ReplicaFailure");
-        const cannotCreate = failure?.string("status") === "True" && failure.string("reason") === "FailedCreate";
         return {
             isDeleted: false,
             replicas: spec.integer("replicas") ?? 1,
@@ -44,7 +41,6 @@ export class OwnerClient {
             podLabels: spec.object("template").object("metadata").stringMap("labels"),
             owner: parseControllingOwner(object.object("metadata")),
             isOrdered: owner.kind === "StatefulSet" && spec.string("podManagementPolicy") !== "Parallel",
-            ...(cannotCreate && { createFailure: failure.string("message") ?? "" }),
         };
     }
 
@@ -109,6 +105,10 @@ export async function unlessRejected<T>(request: Promise<T>): Promise<T | undefi
 
 export function groupPathOf(apiVersion: string): string {
     return `/${apiVersion.includes("/") ? "apis" : "api"}/${apiVersion.split("/").map(encodeURIComponent).join("/")}`;
+}
+
+export function builtInPathOf(owner: WorkloadOwner): string {
+    return pathOf(owner, { name: `${owner.kind.toLowerCase()}s`, isNamespaced: true });
 }
 
 function pathOf({ apiVersion, namespace, name }: WorkloadOwner, resource: Omit<ApiResource, "kind">): string {

@@ -1,10 +1,12 @@
 /** Kubernetes API calls about the start of pods: their images, their waiting containers and their events. */
 import { retrying } from "../../basics/retry";
 import type { PodEvent, PullPod, PullSpec, WaitingContainer } from "../../model/drains/pod-start";
-import { hasFinished, type ObjectName } from "../../model/drains/workloads";
+import { hasFinished, isBuiltIn, type ObjectName, type WorkloadPod } from "../../model/drains/workloads";
 import { CONFLICT, responseOf } from "./errors";
 import type { KubePodStarts } from "./index";
 import { JsonReader } from "./json-reader";
+import { buildNextPod } from "./next-pod";
+import { builtInPathOf } from "./owners";
 import { parseToleration } from "./parse";
 import { buildPullPod, isUnaltered } from "./pull-pod";
 import type { KubeRequester } from "./requester";
@@ -14,6 +16,13 @@ export class PodStartClient implements KubePodStarts {
 
     pullSpecOf(pod: ObjectName): Promise<PullSpec | undefined> {
         return this.requester.findRaw(podPath(pod), parsePullSpec);
+    }
+
+    async dryRunNextPod({ owner }: Pick<WorkloadPod, "owner">): Promise<PullSpec | undefined> {
+        if (owner === undefined || !isBuiltIn(owner)) return undefined;
+        const pod = await this.requester.findRaw(builtInPathOf(owner), (json) => buildNextPod(owner, json));
+        const path = `${collectionPath(owner, "pods")}?dryRun=All`;
+        return pod && retrying(() => this.requester.createRaw(path, pod, parsePullSpec), { waits: true });
     }
 
     async imagesOn(nodeName: string): Promise<readonly string[]> {

@@ -46,8 +46,6 @@ export interface OwnerObject {
     readonly owner: WorkloadOwner | undefined;
     /** A StatefulSet that creates a pod only while all lower ordinals are Ready. */
     readonly isOrdered: boolean;
-    /** Why a ReplicaSet cannot create a pod: the message of its `FailedCreate` condition. Not redacted. */
-    readonly createFailure?: string;
 }
 
 /** The grace period of a terminating pod. Times are in milliseconds since 1970. */
@@ -178,7 +176,7 @@ export interface ObservedWorkload extends RecordedWorkload {
     readonly pods: readonly WorkloadPod[];
     /** A running or Pending pod of a Job that is named after the workload, such as one that clones a replica. */
     readonly jobPod?: WorkloadPod | undefined;
-    /** See `OwnerObject`. Read only before a removal's drain, if that would evict all Ready pods. */
+    /** Why the dry run of its next pod failed, before a removal's drain that would evict all Ready pods. Not redacted. */
     readonly createFailure?: string;
 }
 

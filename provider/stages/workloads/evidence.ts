@@ -32,7 +32,6 @@ import { readSystemFacts } from "../health/measure";
 import { sampleUntilLasting } from "../lasting";
 import { podsToEvict, type PodFilter } from "../node/drain-round";
 import type { Operation } from "../operation";
-import { withCreateFailure } from "./create-failures";
 import { readDrainRecords } from "./drain-records";
 import { remainingOf, takersAmong, takersOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
@@ -126,9 +125,7 @@ export async function readEvictionEvidence(
     const checkedPods =
         isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
     const unrecovered = (await Promise.all(records.map((record) => readUnrecovered(kube, record)))).flat();
-    const workloads: ObservedWorkload[] = [];
-    for (const workload of await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval }))
-        workloads.push(isRemoval ? await withCreateFailure(kube, workload, nodeName) : workload);
+    const workloads = await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval });
     return {
         now: kube.now(),
         evictablePods,

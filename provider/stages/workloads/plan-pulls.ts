@@ -1,10 +1,14 @@
 /** Chooses the pods whose images are pulled before a drain, and the Node that pulls them. Nothing here writes. */
+import { throwIfCancelled } from "../../basics/cancel-scope";
+import type { Deadline } from "../../basics/deadline";
+import { recover } from "../../basics/errors";
 import { selectsPod } from "../../decide/workloads/baseline";
 import { selectImagesToPull, selectLastReplicas } from "../../decide/workloads/pulls";
 import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
-import { type PodImage, PULL_LABEL, type PullSpec } from "../../model/drains/pod-start";
+import { PULL_LABEL, type PullSpec } from "../../model/drains/pod-start";
 import { qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
+import { redactToSingleLine } from "../../model/options/secrets";
 import { podsToEvict } from "../node/drain-round";
 import type { Operation } from "../operation";
 import { awaitSteadyPods, readAwaitedWorkloads } from "./evidence";
@@ -16,11 +20,13 @@ export interface PlannedPull {
     /** The pod that will be evicted. */
     readonly pod: WorkloadPod;
     readonly node: NodeObject;
-    /** Lists only the images that need the registry. */
+    /** Lists one image that needs the registry. */
     readonly spec: PullSpec;
+    /** False if `spec` is that of the running pod, from which the next one may differ. */
+    readonly isOfNextPod: boolean;
 }
 
-export async function planPulls(operation: Operation, stage: string): Promise<PlannedPull[]> {
+export async function planPulls(operation: Operation, stage: string, deadline: Deadline): Promise<PlannedPull[]> {
     const { cluster, inputs } = operation;
     const { kube } = cluster;
     const evictable = podsToEvict(await awaitSteadyPods(operation, stage), inputs.drain);
@@ -30,25 +36,43 @@ export async function planPulls(operation: Operation, stage: string): Promise<Pl
     const [nodes, budgets] = await Promise.all([kube.nodes(), kube.disruptionBudgets()]);
     const successors = remainingOf(operation, runSuccessorsOf(operation, nodes));
     const fits = fitReaderOf(operation, nodes);
-    const pulls: PlannedPull[] = [];
-    for (const pod of pods) {
+    const planFor = async (pod: WorkloadPod): Promise<PlannedPull[] | string> => {
+        if (deadline.expired) return "choosing them took longer than `timeouts.api`";
         // A budget for the whole namespace would count the pull pod as an unhealthy replica.
-        if (budgets.some((budget) => selectsPod(budget, { ...pod, labels: { [PULL_LABEL]: "" } }))) continue;
+        if (budgets.some((budget) => selectsPod(budget, { ...pod, labels: { [PULL_LABEL]: "" } })))
+            return "a disruption budget would select the pull pod";
         const candidates = moveTargetsOf(operation, pod, nodes) ?? successors;
         const node = await findFirst(candidates, async (one) => (await fits.findMisfit(pod, one)) === undefined);
-        const spec = node && (await kube.podStarts.pullSpecOf(pod));
-        if (node === undefined || spec === undefined) continue;
+        if (node === undefined) return "the pod fits no new Node";
+        const next = await recover(kube.podStarts.dryRunNextPod(pod), ["api-rejected", "api-broken"], () => undefined);
+        const spec = next ?? (await kube.podStarts.pullSpecOf(pod));
+        if (spec === undefined) return "the pod is gone";
         const images = selectImagesToPull(spec.images, await kube.podStarts.imagesOn(node.name));
-        if (images.length > 0) pulls.push({ pod, node, spec: { ...spec, images } });
+        return images.map((image) => ({
+            pod,
+            node,
+            spec: { ...spec, images: [image] },
+            isOfNextPod: next !== undefined,
+        }));
+    };
+    const pulls: PlannedPull[] = [];
+    for (const pod of pods) {
+        throwIfCancelled(stage, { isReversible: true });
+        const plan = await planFor(pod);
+        if (typeof plan === "string") logSkippedPull(operation, pod, plan);
+        else pulls.push(...plan);
     }
     return pulls;
+}
+
+export function logSkippedPull({ log, inputs }: Operation, pod: WorkloadPod, reason: string): void {
+    log.line(`the images of ${qualifiedName(pod)} are not pulled ahead: ${redactToSingleLine(reason, inputs)}`);
 }
 
 /** Another Node that stays, and on which the pod could start without pulling these images. */
 export async function findNodeWithImages(
     operation: Operation,
-    { pod, node }: PlannedPull,
-    images: readonly PodImage[],
+    { pod, node, spec: { images } }: PlannedPull,
 ): Promise<NodeObject | undefined> {
     if (images.some(({ policy }) => policy === "Always")) return undefined;
     const { kube } = operation.cluster;

@@ -9,6 +9,7 @@ import type { App } from "../../world/sim/apps/app";
 import { containersOf } from "../../world/sim/apps/images";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
 import type { KubeObject } from "../../world/sim/model/store";
+import { StatusError } from "../../world/sim/servers/api-request";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const ONE = { ...start, pools: { pool: "w1" } };
@@ -18,6 +19,7 @@ const REPLACE_W1 = { pools: { pool: "w3 w2" }, all };
 const REPLACE_ONE = { pools: { pool: "w3" }, all };
 const PINNED = /pod default\/vpn-\S+ is pinned to the Node name w1/;
 const VPN = { name: "vpn", on: ["w1"], nodeSelector: { [HOSTNAME]: "w1" } };
+const POD_SECURITY = 'pods "web-1" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
 const TYPE = "node.kubernetes.io/instance-type";
 
 const hasEvicted = ({ sim }: Scene): boolean => sim.events.some(isEviction);
@@ -33,12 +35,10 @@ async function setNodeName(scene: Scene, app: App, nodeName: string | undefined)
     await scene.wait(20);
 }
 
-async function addWithLastPod(scene: Scene, createError: string): Promise<App> {
-    const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });
-    web.createError = createError;
-    web.pods[1]?.terminate();
-    await scene.wait(20);
-    return web;
+function rejectPods(scene: Scene, code: number, message: string): void {
+    scene.apps.admitPod = () => {
+        throw new StatusError(code, "Failure", message);
+    };
 }
 
 describeScenes("the checks before an eviction", __filename, [
@@ -208,15 +208,17 @@ describeScenes("the checks before an eviction", __filename, [
         },
     },
     {
-        title: "keep the last pod of a ReplicaSet whose new pods are rejected, until they are admitted",
+        title: "keep the only pod of a workload whose next pod violates PodSecurity, until that is admitted",
         start,
         async play(scene) {
-            const web = await addWithLastPod(scene, "the webhook's certificate has expired");
-            assert.match(await scene.tryUp(REPLACE_W1), /FailedCreate: the webhook's certificate has expired/);
+            scene.apps.add({ name: "web", kind: "StatefulSet", volume: "network", on: ["w1"] });
+            rejectPods(scene, 403, POD_SECURITY);
+            assert.equal(await scene.preview(REPLACE_W1), "");
+            assert.match(await scene.tryUp(REPLACE_W1), /cannot create another \(dry run: .*violates PodSecurity/);
             assert.equal(hasEvicted(scene), false);
-            web.createError = undefined;
+            scene.apps.admitPod = undefined;
             await scene.up(REPLACE_W1);
-            assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
+            assert.deepEqual(scene.erased, ["w1"]);
         },
     },
     {
@@ -224,32 +226,27 @@ describeScenes("the checks before an eviction", __filename, [
         start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });
-            web.createError = "denied";
+            web.createError = POD_SECURITY;
+            rejectPods(scene, 403, POD_SECURITY);
             const override = advisedOverride(await scene.tryUp(REPLACE_BOTH));
-            assert.match(await scene.tryUp(REPLACE_BOTH, override), /FailedCreate: denied/);
+            assert.match(await scene.tryUp(REPLACE_BOTH, override), /violates PodSecurity/);
             assert.equal(web.minServing, 1);
         },
     },
-    {
-        title: "only warn of an exceeded quota, which the eviction frees",
-        start,
-        async play(scene) {
-            const web = await addWithLastPod(scene, 'pods "web-1" is forbidden: exceeded quota: pods');
-            scene.once(isEviction, () => (web.createError = undefined));
-            await scene.up(REPLACE_W1);
-            assert.match(scene.warnings, /FailedCreate: .*exceeded quota/);
-        },
-    },
-    {
-        title: "ignore the rejected pods of a stuck rollout",
+    ...(
+        [
+            [403, "exceeded quota"],
+            [500, "failed calling webhook"],
+        ] as const
+    ).map(([code, message]) => ({
+        title: `only warn if the dry run of the next pod reports "${message}"`,
         start: ONE,
-        async play(scene) {
-            const web = await addWithLastPod(scene, "violates PodSecurity");
-            web.rollOut();
-            scene.once(isEviction, () => (web.createError = undefined));
+        async play(scene: Scene) {
+            scene.apps.add({ name: "web", on: ["w1"] });
+            rejectPods(scene, code, message);
+            scene.once(isEviction, () => (scene.apps.admitPod = undefined));
             await scene.up(REPLACE_ONE);
-            assert.deepEqual(scene.erased, ["w1"]);
-            assert.doesNotMatch(scene.warnings, /FailedCreate/);
+            assert.ok(scene.warnings.includes(`may be unable to create another (dry run: ${message})`));
         },
-    },
+    })),
 ]);

@@ -102,11 +102,12 @@ describeScenes("pulling images before a drain", __filename, [
             assert.deepEqual([scene.erased, db.nodes], [["w1"], ["w3"]]);
         },
     },
-    // The first request is the dry run.
+    // The next pod has a dry run in the check for losses and one in the choice of images. The pull pod's comes third.
     ...(
         [
-            ["its dry run meets an etcd election", 1, 500],
-            ["the response to its pod's creation is lost", 2, "lost"],
+            ["the dry run of the next pod meets an etcd election", 2, 500],
+            ["its dry run meets an etcd election", 3, 500],
+            ["the response to its pod's creation is lost", 4, "lost"],
         ] as const
     ).map(([what, position, failure]) => ({
         title: `still evicts nothing if ${what}`,
@@ -161,7 +162,7 @@ describeScenes("pulling images before a drain", __filename, [
             scene.once(isPullPodCreation, () => scene.sim.world.clock.after(100, () => missingImages.clear()));
             scene.once(isEviction, () => assert.equal(missingImages.size, 0));
             await scene.up(REPLACED);
-            assert.match(scene.log.join("\n"), /pulling images … done for 1 of 1 pod/);
+            assert.match(scene.log.join("\n"), /pulling images … done for 1 of 1 image/);
         },
     },
     ...(["IfNotPresent", "Always"] as const).map((imagePullPolicy) => ({
@@ -199,6 +200,7 @@ describeScenes("pulling images before a drain", __filename, [
             await scene.up(REPLACED);
             const images = createdPullPods(scene).flatMap((pod) => containersOf(pod).map(({ image }) => image));
             assert.deepEqual([...new Set(images)].sort(), ["always", "shared", "single"]);
+            assert.match(scene.log.join("\n"), /all\/budgeted-\S+ are not pulled ahead: a disruption budget/);
         },
     },
     {
@@ -221,7 +223,7 @@ describeScenes("pulling images before a drain", __filename, [
         start,
         async play(scene: Scene) {
             scene.apps.add(DB);
-            scene.apps.admitPod = admit;
+            scene.apps.admitPod = (pod, request) => (pod.metadata.ownerReferences ? undefined : admit(pod, request));
             await scene.up(REPLACED);
             assert.deepEqual(createdPullPods(scene), []);
             assert.match(scene.log.join("\n"), /the images of default\/db-0 are not pulled ahead/);
@@ -255,19 +257,51 @@ describeScenes("pulling images before a drain", __filename, [
                 () => (w3.cniError = undefined),
             );
             await scene.up(REPLACED);
-            assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 pod after 6\d\.\d s/);
+            assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 image after 6\d\.\d s/);
         },
     })),
     {
-        title: "lets the drain go on if the pull outlasts the timeout without an error",
+        title: "pulls one image at a time, starts none after the timeout, and lets the running pull end before the drain",
         start: { ...start, all: { drain: { timeout: 100 } } },
         async play(scene) {
-            scene.apps.add(DB);
+            for (const name of ["a", "b", "c"]) scene.apps.add({ name, on: ["w1"] });
             const w3 = scene.sim.getHost("w3");
-            w3.pullSeconds = 1000;
+            w3.pullSeconds = 90;
             scene.once(isCordon, () => (w3.pullSeconds = 1));
             await scene.up(REPLACED);
-            assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 pod after 10\d\.\d s/);
+            assert.equal(createdPullPods(scene).length, 2);
+            assert.match(scene.log.join("\n"), /are not pulled ahead: `drain.timeout` has passed/);
+            assert.match(scene.log.join("\n"), /pulling images … done for 2 of 3 images after 1[89]\d\.\d s/);
+        },
+    },
+    {
+        title: "pulls the images of the next pod, as admission completes it, and not those of the running pod",
+        start,
+        async play(scene) {
+            const [pod = assert.fail("no pod")] = scene.apps.add(DB).pods;
+            const makeStale = (object: KubeObject) => editContainer({ image: "db:old" })(object, { isDryRun: false });
+            scene.sim.cluster.store.update(RESOURCES.pods, pod.object.metadata.name, makeStale, "default");
+            scene.sim.getHost("w3").missingImages.add("db:old");
+            scene.apps.admitPod = editContainer({ image: "mirror/db" });
+            await scene.up(REPLACED);
+            assert.deepEqual(
+                createdPullPods(scene)
+                    .flatMap(containersOf)
+                    .map(({ image }) => image),
+                ["mirror/db"],
+            );
+        },
+    },
+    {
+        title: "only warns of a pull error if an operator makes the next pod",
+        start,
+        async play(scene) {
+            scene.apps.add({ ...DB, kind: "Custom", owner: { apiVersion: "example.com/v1", kind: "Database" } });
+            const { missingImages } = scene.sim.getHost("w3");
+            missingImages.add("db");
+            scene.once(isEviction, () => missingImages.clear());
+            await scene.up(REPLACED);
+            assert.match(scene.warnings, /Node w3 cannot pull an image of default\/db/);
         },
     },
     {
@@ -282,6 +316,19 @@ describeScenes("pulling images before a drain", __filename, [
             assert.deepEqual([db.minServing, scene.sim.events.filter(isCordon)], [1, []]);
         },
     },
+    ...Object.entries({ "checks for losses": 1, "chooses images": 4 }).map(([what, position]) => ({
+        title: `asks about no further pod after Ctrl-C while it ${what}`,
+        start,
+        async play(scene: Scene) {
+            for (const name of ["a", "b", "c"]) scene.apps.add({ name, on: ["w1"] });
+            let dryRuns = 0;
+            scene.apps.admitPod = ({ metadata }) => {
+                if (metadata.namespace === "default" && ++dryRuns === position) scene.cancel();
+            };
+            assert.match(await scene.tryUp(REPLACED), /cancelled/);
+            assert.equal(dryRuns, position);
+        },
+    })),
     {
         title: "deletes its pod after Ctrl-C",
         start,

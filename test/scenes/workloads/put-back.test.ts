@@ -125,7 +125,7 @@ describeScenes("putting pods back after a failed replacement", __filename, [
     },
     ...Object.entries<(scene: Scene) => AppOptions>({
         "is still pulling": (scene) => {
-            scene.sim.getHost("w3").pullSeconds = 1000;
+            scene.once(isCordon, () => (scene.sim.getHost("w3").pullSeconds = 1000));
             return DB;
         },
         "is running, but not Ready": () => ({ ...DB, startSeconds: 1000 }),

@@ -102,6 +102,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         },
         podStarts: {
             pullSpecOf: () => Promise.resolve(undefined),
+            dryRunNextPod: () => Promise.resolve(undefined),
             imagesOn: () => Promise.resolve([]),
             createPullPod: () => Promise.resolve(false),
             waitingContainersOf: () => Promise.resolve(undefined),

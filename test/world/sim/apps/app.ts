@@ -112,7 +112,8 @@ export class App {
         const hash = cluster.world.random.hex(9);
         const labels = { app: options.name, "pod-template-hash": hash };
         const metadata = { name: `${options.name}-${hash}`, namespace, labels, ownerReferences: ownedBy(workload) };
-        const spec = { selector: { matchLabels: labels } };
+        const template = { metadata: { labels }, spec: podSpec(options, `data-${options.name}`) };
+        const spec = { selector: { matchLabels: labels }, template };
         this.replicaSets.unshift(cluster.store.create(RESOURCES.replicaSets, { metadata, spec }));
     }
 

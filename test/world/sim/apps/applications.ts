@@ -120,7 +120,6 @@ export class Applications {
             if (change === "deleted") managed.app.pods = managed.app.pods.filter((pod) => pod !== managed.pod);
         }
         if (resource === RESOURCES.pods && change === "created") this.barePods.add(object);
-        if (resource === RESOURCES.pods && change === "deleted") this.images.cancelPullsOf(object);
         if (resource === RESOURCES.nodes && change === "deleted") this.finalizeNode(object);
         if (this.isReconcileQueued || resource === RESOURCES.leases) return;
         this.isReconcileQueued = true;

@@ -1,8 +1,7 @@
-/** The kubelets' image pulls. A kubelet pulls one image at a time, and cancels the pull of a deleted pod. */
+/** The kubelets' image pulls. A kubelet pulls one image at a time, and does not cancel the pull of a deleted pod. */
 import type { SimCluster } from "../k0s/cluster";
 import type { SimHost } from "../model/host";
 import { type KubeObject, RESOURCES } from "../model/store";
-import { nodeOf } from "./manifests";
 import { reportEvent } from "./pod-events";
 import type { WaitingState } from "./pod-status";
 
@@ -19,7 +18,7 @@ export class Images {
     /** The name of the pull secret that each private image requires. */
     readonly secrets = new Map<string, string>();
     private readonly cached = new WeakMap<SimHost, Set<string>>();
-    private readonly busyUntil = new WeakMap<SimHost, number>();
+    private readonly queues = new WeakMap<SimHost, { readonly images: readonly string[]; readonly endsAt: number }>();
     /** When each pull ends, by the pod's UID and the container's name. */
     private readonly pulls = new Map<string, number>();
 
@@ -49,9 +48,12 @@ export class Images {
         const { clock } = cluster.world;
         const key = `${pod.metadata.uid ?? ""}/${name}`;
         if (!this.pulls.has(key)) {
-            const endsAt = Math.max(clock.now, this.busyUntil.get(host) ?? 0) + host.pullSeconds;
+            // A request waits for all earlier ones, and takes no time if one of them has fetched its image.
+            const { images, endsAt: busyUntil } = this.queues.get(host) ?? { images: [], endsAt: 0 };
+            const isQueued = busyUntil > clock.now && images.includes(image);
+            const endsAt = Math.max(clock.now, busyUntil) + (isQueued ? 0 : host.pullSeconds);
             this.pulls.set(key, endsAt);
-            this.busyUntil.set(host, endsAt);
+            this.queues.set(host, { images: [...images, image], endsAt });
             reportEvent(cluster, pod, { reason: "Pulling", message: `Pulling image "${image}"`, container: name });
             cluster.apps.reconcileAfter(endsAt - clock.now);
         }
@@ -59,16 +61,6 @@ export class Images {
         reportEvent(cluster, pod, { reason: "Pulled", message: `Pulled image "${image}"`, container: name });
         this.add(host, image);
         return undefined;
-    }
-
-    /** Frees the kubelet for the next pull. */
-    cancelPullsOf(pod: KubeObject): void {
-        const host = this.cluster.kubelets.get(nodeOf(pod) ?? "")?.host;
-        for (const [key, endsAt] of this.pulls) {
-            if (!key.startsWith(`${pod.metadata.uid ?? ""}/`)) continue;
-            this.pulls.delete(key);
-            if (host !== undefined && this.busyUntil.get(host) === endsAt) this.busyUntil.delete(host);
-        }
     }
 
     private hasSecret({ spec }: KubeObject, image: string): boolean {

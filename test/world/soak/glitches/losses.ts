@@ -6,6 +6,7 @@ import { isCordon, ran, type Scene } from "../../engine/scene";
 import { EDGE, label } from "../../engine/undeclared";
 import { CLOUDNATIVE_PG, RESOURCES } from "../../sim";
 import { HOSTNAME, ZONE } from "../../sim/apps/manifests";
+import { StatusError } from "../../sim/servers/api-request";
 import {
     CONTROLLERS,
     database,
@@ -218,12 +219,15 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         loss: "rejected-pods",
         start: workers("w1 w2", BRIEF_DRAIN),
         prepare({ apps }) {
-            const app = apps.add({ name: "app", on: ["w1", "w2"], readiness: "probe" });
-            app.createError = "the webhook's certificate has expired";
-            app.pods[1]?.terminate();
+            const message = 'pods "app-1" is forbidden: violates PodSecurity "restricted:latest"';
+            apps.add({ name: "app", on: ["w1"], readiness: "probe" }).createError = message;
+            apps.admitPod = ({ metadata }) => {
+                if (metadata.namespace === "default") throw new StatusError(403, "Forbidden", message);
+            };
         },
         edit: DROP_W1,
-        refusal: /FailedCreate/,
+        refusal: /violates PodSecurity/,
+        evictsNothing: true,
     },
     "failed-pull": {
         start: workers("w1", BRIEF_DRAIN),
