@@ -11,6 +11,7 @@ import type {
 } from "../../model/mke";
 import type { ObjectId, StackObject } from "../../model/machine/manifest-files";
 import type { RawObject } from "../../model/raw-object";
+import type { VolumeAttachment } from "../../model/drains/attachments";
 import type { BalancedService } from "../../model/drains/balanced-service";
 import type { SelectorRequirement } from "../../model/drains/selector";
 import type { PodEvent, PullPod, PullSpec, WaitingContainer } from "../../model/drains/pod-start";
@@ -174,7 +175,9 @@ export interface KubeSystem {
 
 /** pulumi-mke never detaches a volume. */
 export interface KubeStorage {
-    attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]>;
+    attachments(): Promise<readonly VolumeAttachment[]>;
+    /** How many volumes each CSI driver can attach, by its name. Undefined if the Node has no CSINode. */
+    attachLimitsOn(nodeName: string): Promise<ReadonlyMap<string, number | undefined> | undefined>;
     claim(claim: ObjectName): Promise<Claim | undefined>;
     /** Does nothing if the claim is missing or has another UID. */
     deleteClaim(claim: ObjectName & { readonly uid: string }): Promise<void>;
@@ -227,12 +230,6 @@ export interface KubePodStarts {
     waitingContainersOf(pod: ObjectName): Promise<readonly WaitingContainer[] | undefined>;
     /** The API server reads all events of the namespace for this. */
     eventsOf(pod: ObjectName & { readonly uid?: string }): Promise<readonly PodEvent[]>;
-}
-
-export interface VolumeAttachment {
-    readonly name: string;
-    /** undefined for a volume that is defined inline in a pod. */
-    readonly persistentVolume: string | undefined;
 }
 
 export interface KubeCertificates {

@@ -12,30 +12,34 @@ import { parseControllingOwner } from "./owners";
 import { parseNodeTerms, parseResources } from "./placement";
 import { ignoringStatuses, type KubeRequester, withPreconditions } from "./requester";
 import { JsonReader } from "./json-reader";
-import type { KubeStorage, VolumeAttachment, Annotations } from "./index";
+import type { KubeStorage, Annotations } from "./index";
+import type { VolumeAttachment } from "../../model/drains/attachments";
 import type { Claim, ObjectName, PersistentVolume } from "../../model/drains/workloads";
 
 const VOLUMES_PATH = "/api/v1/persistentvolumes";
 const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";
 
-interface NodeAttachment {
-    readonly node: string;
-    readonly attachment: VolumeAttachment;
-}
-
 export class StorageClient implements KubeStorage {
     private readonly allVolumes: Collection<PersistentVolume>;
-    private readonly allAttachments: Collection<NodeAttachment>;
+    private readonly allAttachments: Collection<VolumeAttachment>;
 
     constructor(private readonly requester: KubeRequester) {
         this.allVolumes = new Collection(requester, VOLUMES_PATH, parseVolume);
         this.allAttachments = new Collection(requester, ATTACHMENTS_PATH, parseAttachment);
     }
 
-    /** VolumeAttachments have no field selector for the Node, so all of them are read. */
-    async attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]> {
-        const attachments = (await ignoringStatuses([NOT_FOUND], this.allAttachments.read())) ?? [];
-        return attachments.filter(({ node }) => node === nodeName).map(({ attachment }) => attachment);
+    async attachments(): Promise<readonly VolumeAttachment[]> {
+        return (await ignoringStatuses([NOT_FOUND], this.allAttachments.read())) ?? [];
+    }
+
+    attachLimitsOn(nodeName: string): ReturnType<KubeStorage["attachLimitsOn"]> {
+        const path = `/apis/storage.k8s.io/v1/csinodes/${encodeURIComponent(nodeName)}`;
+        return this.requester.findRaw(path, (json) => {
+            const drivers = JsonReader.of(json).object("spec").list("drivers");
+            return new Map(
+                drivers.map((one) => [one.requiredString("name"), one.object("allocatable").integer("count")]),
+            );
+        });
     }
 
     claim({ namespace, name }: ObjectName): Promise<Claim | undefined> {
@@ -129,6 +133,7 @@ export function parseVolume(json: unknown): PersistentVolume {
         metadata.has("deletionTimestamp") || (givenUpUid !== undefined && givenUpUid === claim.string("uid"));
     const isReleased = volume.object("status").string("phase") === "Released" && !isGivenUp;
     const storageClass = spec.string("storageClassName");
+    const driver = spec.object("csi").string("driver");
     const movedFrom = metadata.stringMap("annotations")[MOVED_FROM_ANNOTATION];
     const provisioner = metadata.stringMap("annotations")[PROVISIONED_BY_ANNOTATION];
     const manager = parseManager(metadata);
@@ -139,6 +144,7 @@ export function parseVolume(json: unknown): PersistentVolume {
         nodeSelectorTerms: parseNodeTerms(spec.object("nodeAffinity").object("required")),
         ...(storageClass && { storageClass }),
         ...(provisioner?.startsWith(STATIC_PROVISIONER_PREFIX) && { isDiscovered: true }),
+        ...(driver && { driver }),
         ...(manager && { manager }),
         ...(movedFrom && { movedFrom }),
         ...(spec.string("volumeMode") === "Block" && { isBlock: true }),
@@ -150,10 +156,14 @@ export function parseVolume(json: unknown): PersistentVolume {
     };
 }
 
-function parseAttachment(json: unknown): NodeAttachment {
+function parseAttachment(json: unknown): VolumeAttachment {
     const object = JsonReader.of(json);
-    const spec = object.object("spec");
-    const name = object.object("metadata").requiredString("name");
-    const persistentVolume = spec.object("source").string("persistentVolumeName");
-    return { node: spec.requiredString("nodeName"), attachment: { name, persistentVolume } };
+    const [spec, status] = [object.object("spec"), object.object("status")];
+    return {
+        name: object.object("metadata").requiredString("name"),
+        nodeName: spec.requiredString("nodeName"),
+        driver: spec.requiredString("attacher"),
+        persistentVolume: spec.object("source").string("persistentVolumeName"),
+        error: status.object("detachError").string("message") ?? status.object("attachError").string("message"),
+    };
 }

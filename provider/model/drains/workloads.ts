@@ -290,6 +290,8 @@ export interface PersistentVolume {
     /** The claim that it is bound to, as `namespace/name`. */
     readonly claim?: string;
     readonly storageClass?: string;
+    /** The name of its CSI driver. */
+    readonly driver?: string;
     readonly isBlock?: true;
     /** Its reclaim policy is `Retain`. */
     readonly isRetained?: true;

@@ -2,9 +2,15 @@ import type { Kube, PodObject } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
 import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
-import { type AttachedVolume, attachedVolumes, describeStillAttached } from "../../decide/workloads/attached-volumes";
+import {
+    type AttachedVolume,
+    attachedVolumes,
+    describeAttachmentError,
+    describeStillAttached,
+} from "../../decide/workloads/attached-volumes";
 import { hasWorkingKubelet } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
+import { redactToSingleLine } from "../../model/options/secrets";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
 import { timeoutAdvice } from "../workloads/overrides";
@@ -22,7 +28,7 @@ export const waitForVolumeDetach = stage(
     STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, { drainSlot, watch }: DrainConditions, deadline: Deadline) => {
-        const { cluster, nodeName, heldLock } = operation;
+        const { cluster, inputs, nodeName, heldLock } = operation;
         let hasWaited = false;
         const poll = async (): Promise<PollResult<Outcome>> => {
             const node = await cluster.kube.node(nodeName);
@@ -37,7 +43,9 @@ export const waitForVolumeDetach = stage(
             if ((await watch?.hasKubeletStopped()) === true) return { done: NO_KUBELET };
             hasWaited = true;
             const names = shortList(volumes.map(({ name }) => name));
-            return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
+            const failed = volumes.find(({ attachment }) => attachment?.error)?.attachment;
+            const cause = failed ? ` (the ${redactToSingleLine(describeAttachmentError(failed), inputs)})` : "";
+            return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}${cause}` };
         };
         const advice = `Check \`kubectl get volumeattachments\` and the CSI driver's logs, or ${timeoutAdvice(operation)}.`;
         return withDrainPolicy(operation, { stage: STAGE, deadline, maxInterval: 5000, advice, poll });
@@ -69,7 +77,9 @@ async function listVolumesOnNode(
     node: NodeObject,
     isIgnored: (pod: PodObject) => boolean,
 ): Promise<AttachedVolume[]> {
-    const volumes = attachedVolumes(node, await kube.storage.attachmentsOn(node.name));
+    // VolumeAttachments have no field selector for the Node.
+    const attachments = (await kube.storage.attachments()).filter(({ nodeName }) => nodeName === node.name);
+    const volumes = attachedVolumes(node, attachments, attachments.length === 0 ? [] : await kube.storage.volumes());
     if (volumes.length === 0) return [];
     const pods = (await kube.podsOn(node.name)).filter(isIgnored);
     const ignoredVolumes = await Promise.all(

@@ -95,6 +95,11 @@ describeReal("@long node removal, with the objects", (real) => {
             const volumeName = `pv-${name}`;
             const spec = { attacher: "disk.example.com", nodeName, source: { persistentVolumeName: volumeName } };
             await create(ATTACHMENTS, { metadata: { name }, spec });
+            const csi = { driver: spec.attacher, volumeHandle: name };
+            await create("/api/v1/persistentvolumes", {
+                metadata: { name: volumeName },
+                spec: { accessModes: CLAIM.accessModes, capacity: CLAIM.resources.requests, csi },
+            });
             await create(`${NAMESPACES}/default/persistentvolumeclaims`, {
                 metadata: { name },
                 spec: { ...CLAIM, volumeName },

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import type { KubeStorage, VolumeAttachment } from "../../../provider/adapters/kube";
+import type { KubeStorage } from "../../../provider/adapters/kube";
 import { LockError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
+import type { VolumeAttachment } from "../../../provider/model/drains/attachments";
 import type { Protection } from "../../../provider/model/inputs";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
@@ -15,6 +16,8 @@ const DISK = "kubernetes.io/csi/disk.example.com^one";
 /** sha256 of handle, driver and Node name: "onedisk.example.comc3". */
 const ATTACHMENT = {
     name: "csi-196d8bbcea58d0d9fb6b677b8d31f32a53e154e54165498378bf82671d9c77ce",
+    nodeName: "c3",
+    driver: "disk.example.com",
     persistentVolume: "pv-data",
 };
 
@@ -39,7 +42,8 @@ function withVolume({
         cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }),
     });
     const storage: Partial<KubeStorage> = {
-        attachmentsOn: async () => attachments,
+        attachments: async () => attachments,
+        volumes: async () => [{ name: "pv-data", nodeSelectorTerms: [] }],
         claim: async ({ name }) => ({
             uid: name,
             volumeName: `pv-${name}`,
@@ -79,6 +83,18 @@ describe("volumes of a node that is removed", () => {
         await assert.rejects(wait(withVolume()), /1 volume still attached: pv-data/);
         await assert.rejects(wait(withVolume({ change: { volumesAttached: [] } })), /still attached: pv-data/);
         await assert.rejects(wait(withVolume({ attachments: [] })), /still attached: kubernetes\.io\/csi/);
+    });
+
+    it("are not waited for once their PersistentVolume is gone, unless they never had one", async () => {
+        const world = withVolume({ attachments: [{ ...ATTACHMENT, persistentVolume: "pv-gone" }] });
+        assert.deepEqual(await wait(world), nothingToDo("none attached"));
+        const inline = withVolume({ attachments: [{ ...ATTACHMENT, persistentVolume: undefined }] });
+        await assert.rejects(wait(inline), /1 volume still attached: csi-196d/);
+    });
+
+    it("are reported with the driver's error", async () => {
+        const world = withVolume({ attachments: [{ ...ATTACHMENT, error: "no credentials" }] });
+        await assert.rejects(wait(world), /VolumeAttachment of pv-data on c3 reports: no credentials/);
     });
 
     it("end the wait by detaching", async () => {

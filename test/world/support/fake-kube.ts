@@ -76,7 +76,8 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         deleteControlNode: async (_name, uid) => void (objects.controlNodes = withoutUid(objects.controlNodes, uid)),
         disruptionBudgets: async () => [],
         storage: {
-            attachmentsOn: async () => [],
+            attachments: async () => [],
+            attachLimitsOn: async () => undefined,
             claim: async () => undefined,
             deleteClaim: noop,
             createClaim: async () => undefined,

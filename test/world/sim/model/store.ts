@@ -57,6 +57,8 @@ export const RESOURCES = {
     claims: builtIn("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "Namespaced"),
     volumes: builtIn("v1", "persistentvolumes", "PersistentVolume", "Cluster"),
     storageClasses: builtIn("storage.k8s.io/v1", "storageclasses", "StorageClass", "Cluster"),
+    volumeAttachments: builtIn("storage.k8s.io/v1", "volumeattachments", "VolumeAttachment", "Cluster"),
+    csiNodes: builtIn("storage.k8s.io/v1", "csinodes", "CSINode", "Cluster"),
     runtimeClasses: builtIn("node.k8s.io/v1", "runtimeclasses", "RuntimeClass", "Cluster"),
     budgets: builtIn("policy/v1", "poddisruptionbudgets", "PodDisruptionBudget", "Namespaced"),
     deployments: builtIn("apps/v1", "deployments", "Deployment", "Namespaced"),
