@@ -14,6 +14,7 @@ import { findNodeByName } from "../../model/membership/node-lookup";
 import { invitesWorkers } from "../../model/membership/worker-group";
 import type { WorkloadPod } from "../../model/drains/workloads";
 import { hasHook } from "../hooks";
+import { AttachLimits } from "./attach-limits";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
 import { withListedRequests } from "./fit-reader";
 import { remainingOf } from "./leaving-nodes";
@@ -55,20 +56,22 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
             pods.filter((pod) => !isPinned(pod)),
             name,
         );
-    const displaced = await unpinnedOf(own, nodeName);
-    for (const { name } of isDryRun || displaced.length > 0 ? vacated : []) {
+    const unpinned = await unpinnedOf(own, nodeName);
+    for (const { name } of isDryRun || unpinned.length > 0 ? vacated : []) {
         throwIfCancelled(STAGE);
         const pods = await listEvictablePods(kube, name, drain);
         const awaited = await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true });
         const terminating = isDryRun ? [] : pods.filter(({ gracePeriod }) => gracePeriod !== undefined);
         const evicted = await new WorkloadReader(kube.workloads).observeWorkloadsOf(terminating);
         const moving = [...selectDisplaced(awaited, name, context), ...selectUnreplaced(evicted, name, context)];
-        displaced.push(...(await unpinnedOf(moving, name)));
+        unpinned.push(...(await unpinnedOf(moving, name)));
     }
+    const limits = await AttachLimits.read(kube, unpinned);
+    const displaced = limits.withRequests(unpinned);
 
     const unmanaged = new Set(unmanagedWorkers({ ...clusterFacts, nodes }));
     const candidates = remaining.filter((node) => !vacated.includes(node));
-    const rooms = await readRooms(operation, candidates, displaced, unmanaged);
+    const rooms = await readRooms(operation, candidates, displaced, unmanaged, limits);
     if (rooms === undefined) return { pinned, displaced: [], rooms: [], mayChange: true };
     const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
     const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));
@@ -82,6 +85,7 @@ async function readRooms(
     candidates: readonly NodeObject[],
     displaced: readonly WorkloadPod[],
     unmanaged: ReadonlySet<NodeObject>,
+    limits: AttachLimits,
 ): Promise<NodeRoom[] | undefined> {
     const deadline = Deadline.afterSeconds(inputs.timeouts.api);
     const rooms: NodeRoom[] = [];
@@ -94,14 +98,15 @@ async function readRooms(
             log.warn("the room for its pods is not checked: reading the Nodes took longer than `timeouts.api`");
             return undefined;
         }
-        const [pods, allocatable] = await Promise.all([
+        const [pods, allocatable, attachable] = await Promise.all([
             kube.workloads.podsOn(node.name),
             kube.workloads.allocatableOn(node.name),
+            limits.allocatableOn(node.name),
         ]);
         rooms.push({
             node,
-            pods,
-            allocatable,
+            pods: limits.withRequests(pods),
+            allocatable: { ...allocatable, ...attachable },
             isUnmanagedWorker: unmanaged.has(node),
             mayBeEdited: isDryRun && mayBeEdited(node, departures()),
         });
