@@ -1,15 +1,19 @@
 /**
  * An uncordon helps only Pending pods. A pod that is bound to a successor on which it cannot start stays there, so after
- * a failed replacement it is deleted while the successors are tainted.
+ * a failed replacement it is deleted while the successors are tainted. So is a CSI driver's controller whose volumes
+ * fail to attach or detach: it may be Ready and still lack credentials, and no volume can return without it.
  */
 import { adviceToPaste } from "../basics/message";
+import { bestEffort } from "../basics/best-effort";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
 import { type Effect, isFailure, type MkeError, reasonOf } from "../basics/errors";
+import { describeAttachmentError, isControllerOf, selectFailedAttachments } from "../decide/workloads/attached-volumes";
 import { selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
 import { isStillAwaited } from "../decide/workloads/rules";
 import { withSteeringTaint } from "../effects/steering-taint";
 import type { NodeObject } from "../model/cluster";
+import type { VolumeAttachment } from "../model/drains/attachments";
 import { type ObservedWorkload, workloadName, type WorkloadPod } from "../model/drains/workloads";
 import { findNodeByName } from "../model/membership/node-lookup";
 import { redactToSingleLine } from "../model/options/secrets";
@@ -42,14 +46,16 @@ interface StuckWorkload {
  * if the lock is lost.
  */
 export async function putBackStuckPods(operation: Operation, error: MkeError): Promise<(Effect | string)[]> {
-    const { handover, nodeName } = operation;
+    const { handover, inputs, nodeName } = operation;
     if (!isFailure(error, "timeout") || handover?.kind !== "replacement" || !handover.isServing) return [];
     try {
-        const { stuck, successors } = await findStuckWorkloads(operation);
+        const { stuck, successors, failed } = await findStuckWorkloads(operation);
         const movable = stuck.filter(({ misfit, isOnSuccessor }) => misfit === undefined && isOnSuccessor);
         const results = movable.length === 0 ? [] : await putBack(operation, movable, successors);
         const left = stuck.filter((one) => !movable.includes(one)).flatMap((one) => describeLeft(one, nodeName));
-        return [...results.map((effect) => ({ effect })), ...left];
+        const quote = failed && redactToSingleLine(describeAttachmentError(failed), inputs);
+        const quotes = quote === undefined || error.details.what.includes(quote) ? [] : [`The ${quote}.`];
+        return [...[...quotes, ...results].map((effect) => ({ effect })), ...left];
     } catch (failure) {
         if (!isFailure(failure) || isFailure(failure, "lock")) throw failure;
         return [{ effect: `Evicted pods may still be down, until the next run puts them back: ${reasonOf(failure)}.` }];
@@ -76,12 +82,25 @@ const findStuckWorkloads = stage(
         const oldNode = findNodeByName(nodes, nodeName);
         const successors = runSuccessorsOf(operation, nodes);
         const stuck: StuckWorkload[] = [];
-        if (record === undefined || oldNode === undefined) return stageValue({ stuck, successors });
+        if (record === undefined || oldNode === undefined) return stageValue({ stuck, successors, failed: undefined });
         const successorNames = successors.map(({ name }) => name);
         const otherNames = nodes.map(({ name }) => name).filter((name) => name !== nodeName);
         const fits = new FitReader(kube, nodes);
         const awaited = record.workloads.filter((workload) => isStillAwaited(inputs.drain, workload));
-        for (const workload of await new WorkloadReader(kube.workloads).observe(awaited)) {
+        const workloads = await new WorkloadReader(kube.workloads).observe(awaited);
+        // Without this evidence, the other pods are still put back.
+        const attachments = (await bestEffort(readFailedAttachments(operation, workloads))) ?? [];
+        for (const workload of workloads) {
+            // Every replica on a successor, because any of them may be the leader.
+            const moved = workload.pods.filter(
+                (pod) => pod.state !== "ended" && successorNames.includes(pod.nodeName ?? ""),
+            );
+            if (moved[0] !== undefined && attachments.some((attachment) => isControllerOf(workload, attachment))) {
+                const problem = `${workloadName(workload)} moved to ${moved[0].nodeName ?? ""}, and its volumes fail to attach or detach`;
+                const misfit = await fits.findMisfit(moved[0], oldNode);
+                stuck.unshift({ workload, pods: moved, problem, misfit, isOnSuccessor: true });
+                continue;
+            }
             const all = await readStartFailures(kube, selectCandidates(workload, record, otherNames, kube.now()));
             const onSuccessors = all.filter(({ pod }) => successorNames.includes(pod.nodeName ?? ""));
             const isOnSuccessor = onSuccessors.length > 0;
@@ -97,10 +116,20 @@ const findStuckWorkloads = stage(
                 isOnSuccessor,
             });
         }
-        return stageValue({ stuck, successors });
+        return stageValue({ stuck, successors, failed: attachments[0] });
     },
     { retriesApi: true },
 );
+
+async function readFailedAttachments(
+    { cluster: { kube }, nodeName }: Operation,
+    workloads: readonly ObservedWorkload[],
+): Promise<VolumeAttachment[]> {
+    const failed = (await kube.storage.attachments()).filter(({ error }) => error);
+    return failed.length === 0
+        ? []
+        : selectFailedAttachments(failed, await kube.storage.volumes(), { nodeName, workloads });
+}
 
 const putBack = loggedStage(
     PUT_BACK_STAGE,
