@@ -318,8 +318,8 @@ const CREDENTIALS_ADVICE =
 
 export function changedHostKeysAdvice(hosts: readonly string[]): string {
     return adviceText([
-        confirmNewMachinesAdvice(hosts),
         "If a controller only has a new key, or its `connection.hostKey` is set, set that input to the new key.",
+        confirmNewMachinesAdvice(hosts),
         "Otherwise find out which machine responds at that address.",
     ]);
 }

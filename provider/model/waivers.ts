@@ -35,8 +35,8 @@ export function permitRemovalAdvice(purpose: string, hosts: readonly string[], .
     return offer(purpose, [removeUnreachableCommand(hosts), ...flags].join(" "), REMOVE_UNREACHABLE_COST);
 }
 
-export function confirmNewMachinesAdvice(hosts: readonly string[]): string {
-    return permitRemovalAdvice(`If you reinstalled or replaced ${shortList(hosts)}`, hosts, "--refresh");
+export function confirmNewMachinesAdvice(hosts: readonly string[], ...flags: readonly string[]): string {
+    return permitRemovalAdvice(`If you reinstalled or replaced ${shortList(hosts)}`, hosts, "--refresh", ...flags);
 }
 
 export function allowSettingsAdvice(purpose: string, names: readonly string[]): string {

@@ -34,9 +34,24 @@ export function assumeErasedMembers(cluster: ClusterFacts): ClusterFacts {
     return { ...cluster, erasedMembers: memberIdsOf(cluster.wipedNodes ?? []) };
 }
 
+/**
+ * Takes the place of any other advice on these nodes. The variable gives the machine a login, and a controller's the CA key,
+ * so the user must learn that it may be a stranger. Undefined if no host key has changed.
+ */
+export function newHostKeyAdvice(nodes: readonly WipedNode[], flags: readonly string[] = []): string | undefined {
+    const changed = nodes.filter(({ hasNewHostKey }) => hasNewHostKey).map(({ host }) => host);
+    if (changed.length === 0) return undefined;
+    const hosts = nodes.map(({ host }) => host);
+    return adviceText([
+        `The SSH host key of ${shortList(changed)} has changed.`,
+        confirmNewMachinesAdvice(hosts, ...flags),
+        "Otherwise find out which machine responds at that address.",
+    ]);
+}
+
 export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNodes">): string {
-    if (wipedNodes.some(({ hasNewHostKey }) => hasNewHostKey))
-        return `An SSH host key has changed. ${confirmNewMachinesAdvice(wipedNodes.map(({ host }) => host))}`;
+    const keyAdvice = newHostKeyAdvice(wipedNodes);
+    if (keyAdvice !== undefined) return keyAdvice;
     const names = shortList(wipedNodes.map(({ nodeName }) => nodeName));
     const hosts = wipedNodes.filter(({ memberId }) => memberId !== undefined).map(({ host }) => host);
     // etcd admits no member while another one is down, so two wiped members block each other's rebuilds.
@@ -56,10 +71,14 @@ export function rebuildAdvice({ wipedNodes = [] }: Pick<ClusterFacts, "wipedNode
 
 /** Rebuilds the nodes without waiting for the resources that they depend on. */
 export function rebuildCommand(nodes: readonly WipedNode[]): string {
+    return ["pulumi up --refresh", ...targetFlagsOf(nodes)].join(" ");
+}
+
+export function targetFlagsOf(nodes: readonly WipedNode[]): string[] {
     const urns = nodes.map(({ owner, memberId }) =>
         buildNodeUrn(owner, memberId === undefined ? "worker" : "controller"),
     );
-    return ["pulumi up --refresh", ...urns.map(shellQuoteIfNeeded)].join(" --target ");
+    return urns.map((urn) => `--target ${shellQuoteIfNeeded(urn)}`);
 }
 
 function memberIdsOf(nodes: readonly WipedNode[]): bigint[] {

@@ -12,6 +12,7 @@ type Edit = Partial<SceneProgram>;
 
 const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
+const NAMES_CHANGED_KEY = /SSH host key of 10\.93\.0\.12 has changed[^]*find out which machine/;
 const REFRESH = { refresh: true } as const;
 
 /** Another machine takes the address. Returns a check that it has run no command. */
@@ -85,6 +86,31 @@ describeScenes("a changed host key at a dead node's address", __filename, [
         },
     },
     {
+        title: "is named when it stops the first controller's replacement, with advice that finishes it @long",
+        start: COMPONENTS,
+        async play(scene) {
+            await replaceMachine(scene, "c2");
+            const edit = { cp: "c4 c2 c3" };
+            const error = await scene.preview(edit);
+            assert.match(error, NAMES_CHANGED_KEY);
+            await scene.up(edit, { ...REFRESH, ...advisedOverride(error) });
+            assert.deepEqual(scene.usable, ["c2", "c3", "c4", "w1"]);
+        },
+    },
+    {
+        title: "is named when it stops the first controller's restart, with advice that finishes it",
+        start: COMPONENTS,
+        async play(scene) {
+            await replaceMachine(scene, "c2");
+            const edit = { plane: { restartTriggers: ["1"] } };
+            const error = await scene.preview(edit);
+            assert.match(error, NAMES_CHANGED_KEY);
+            const [command = ""] = / +PULUMI_MKE_.* --refresh(?= --target \S+::cp-n2'?$)/m.exec(error) ?? [];
+            await scene.up(edit, { ...REFRESH, ...advisedOverride(command), targets: ["cp-n2"] });
+            await assertRebuilt(scene, edit, REFRESH);
+        },
+    },
+    {
         title: "gets no login when the program drops the node",
         start: PLAIN,
         async play(scene) {
@@ -120,7 +146,7 @@ describeScenes("a changed host key at a dead node's address", __filename, [
         async play(scene) {
             scene.sim.getHost("c1").hostKey = newSshKey();
             const edit = { pools: { pool: "w1 w2" } };
-            assert.match(await scene.tryUp(edit), /host key mismatch[^]*`connection\.hostKey`/);
+            assert.match(await scene.tryUp(edit), /host key mismatch[^]*`connection\.hostKey`[^]*PULUMI_MKE_REMOVE/);
             await scene.up({ ...edit, ...pinOf(scene, "c1") });
             assert.deepEqual(scene.usable, ["c1", "w1", "w2"]);
         },
