@@ -66,7 +66,8 @@ const waitForPodTraffic = loggedStage(
                 return status === "ok" ? { done: undefined } : { pendingReason };
             };
             const wait = { stage: STAGE, host: inputs.host, deadline, interval: 2000, maxInterval: 5000 };
-            return waitFor({ ...wait, advice, topic: "system-pods", poll });
+            // Ctrl-C leaves the worker as a timeout does: cordoned, for the next run to test.
+            return waitFor({ ...wait, advice, topic: "system-pods", poll, isReversible: true });
         });
     },
     { retriesApi: true },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
-import type { Scene, SceneStart } from "../../world/engine/scene";
+import { isCordon, type Scene, type SceneStart } from "../../world/engine/scene";
 
 const START: SceneStart = {
     plain: true,
@@ -31,6 +31,19 @@ describeScenes("a new worker whose pods no other node reaches", __filename, [
                 assert.match(await scene.tryUp(ADD_W3), CUT_OFF, run);
                 assert.deepEqual(scene.usable, ["w1", "w2"], run);
             }
+            reconnect(scene, "w3");
+            await scene.up(ADD_W3);
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+    {
+        title: "stops waiting at Ctrl-C, stays cordoned, and is tested by the next run",
+        start: START,
+        async play(scene) {
+            cutOff(scene, "w3");
+            scene.once(isCordon, scene.cancel);
+            assert.match(await scene.tryUp(ADD_W3), /the run was cancelled/);
+            assert.deepEqual(scene.usable, ["w1", "w2"]);
             reconnect(scene, "w3");
             await scene.up(ADD_W3);
             assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
