@@ -1,4 +1,5 @@
 import type { Deadline } from "./deadline";
+import { isFailure, REFUSAL } from "./errors";
 import type { Log } from "./log";
 import { firstLine } from "./text";
 import { withDeadlineAdvice } from "./timeout-advice";
@@ -45,6 +46,8 @@ export async function withProgressLog<T>(
     action: (deadline: Deadline) => Promise<T>,
     firstPause = FIRST_PAUSE,
 ): Promise<T> {
+    // A preview gives its waits no time, so raising a timeout would not change its refusal.
+    const hadTime = !deadline.expired;
     let lastStatus: string | undefined;
     const startedAt = performance.now();
     const logProgress = (): void => {
@@ -56,7 +59,7 @@ export async function withProgressLog<T>(
     try {
         return await action(deadline.withListener((status) => (lastStatus = status)));
     } catch (error) {
-        throw withDeadlineAdvice(error, deadline);
+        throw !hadTime && isFailure(error, REFUSAL) ? error : withDeadlineAdvice(error, deadline);
     } finally {
         stop();
         clearTimeout(statusTimer);

@@ -383,7 +383,9 @@ describeScenes("a node's undeclared settings", __filename, [
         async play(scene) {
             await addIngress(scene);
             await scene.up(workers("w1 w2 w3"));
-            assert.match(await scene.preview(workers("- - w3")), /run `kubectl label node w1 w2 example.com\/edge-`/);
+            const error = await scene.preview(workers("- - w3"));
+            assert.match(error, /run `kubectl label node w1 w2 example.com\/edge-`/);
+            assert.doesNotMatch(error, /timeouts\.ready/);
             for (const name of ["w1", "w2"])
                 editNode(scene, name, ({ metadata }) => delete metadata.labels?.["example.com/edge"]);
             await scene.up(workers("- - w3"));
