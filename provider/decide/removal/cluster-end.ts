@@ -10,7 +10,15 @@ import { areInSameStack } from "../../model/program/owner";
 import { findDeletedAfter, findSpared, findUnresolvedExclusion, nameOfUrn } from "../../model/program/selection";
 import { STOP_MANAGING_ADVICE } from "../../model/refusals";
 import { type Refusal, refuse } from "../plans/refusal";
-import { type CommandFacts, hasMinimum, listRecordedNodes, mayEndCluster, permitsDestroy } from "./partial-destroy";
+import {
+    type CommandFacts,
+    findNodesOutside,
+    hasMinimum,
+    listRecordedNodes,
+    mayEndCluster,
+    permitsDestroy,
+} from "./partial-destroy";
+import { refuseEndBesideForeignNodes } from "./run-guards";
 
 type RunFacts = Omit<CommandFacts, "isStrict">;
 
@@ -38,8 +46,9 @@ export function refuseUnpermittedEnd(
     if (isDeletedFirst || mayKeepController || (mayBeReplaced && declaredNodes.length === 0)) return undefined;
 
     const leaving = listLeavingControllers(context, cluster, facts);
-    const obstacle = leaving.length === cluster.members.length ? describeObstacle(leaving, facts) : undefined;
-    if (obstacle === undefined) return undefined;
+    if (leaving.length !== cluster.members.length) return undefined;
+    const obstacle = describeObstacle(leaving, facts);
+    if (obstacle === undefined) return refuseIfNodesRemain(context, cluster, facts);
 
     const isComponent = listRecordedNodes(cluster).flatMap(({ kind, lifecycle }) =>
         kind === "controller" ? lifecycle?.component !== undefined : [],
@@ -57,6 +66,19 @@ export function refuseUnpermittedEnd(
         STOP_MANAGING_ADVICE,
     ]);
     return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
+}
+
+/** The last controller's delete is also refused while a Node remains. The stack's own workers may leave all the same. */
+function refuseIfNodesRemain(
+    context: NodeDeleteContext,
+    cluster: ClusterFacts,
+    { resources }: RunFacts,
+): Refusal | undefined {
+    if (context.node.role === "worker" || resources === undefined) return undefined;
+    const stored = resources
+        .map(({ outputs }) => outputs)
+        .filter(({ clusterId }) => clusterId === context.node.clusterId);
+    return refuseEndBesideForeignNodes(context, cluster, findNodesOutside(stored, cluster));
 }
 
 function listLeavingControllers(

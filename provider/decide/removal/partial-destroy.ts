@@ -139,7 +139,7 @@ function findMemberOutside(
 }
 
 /** The working Nodes that would keep the last controller. With a join token, the same run may terminate their machines. */
-function findNodesOutside(stored: readonly RawObject[], { nodes }: ClusterFacts): NodeObject[] {
+export function findNodesOutside(stored: readonly RawObject[], { nodes }: ClusterFacts): NodeObject[] {
     if (stored.some(({ tokenId }) => tokenId !== undefined)) return [];
     const names = new Set(stored.map(({ nodeName }) => nodeName));
     const ids = stored.map(({ machineId }) => asNonEmptyString(machineId));

@@ -32,7 +32,7 @@ import { isServing } from "../dead-nodes/dead-nodes";
 import { selectDepartingNodes } from "./departing-nodes";
 import { isOtherMachine } from "../identity/identity";
 import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../join/joined-nodes";
-import { recordedControllers, recordedWorkers } from "../identity/recorded-nodes";
+import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
 import { type Refusal, refuse, refuseAfterOtherFailure, WAITING_STAGE } from "../plans/refusal";
 import { allowForTerminations } from "./remaining-nodes";
@@ -281,9 +281,9 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
 }
 
 /**
- * The same for `pulumi destroy`, which does not reveal whether it has `--target`. Pulumi deletes a control plane's first
- * controller only after the others. So the whole control plane counts as going once the run deletes several
- * controllers, and leaves at most one, of this stack.
+ * The same for `pulumi destroy`, without the state and the CLI's flags, which `cluster-end.ts` needs. Pulumi deletes a
+ * control plane's first controller only after the others. So the whole control plane counts as going once the run
+ * deletes several controllers, and leaves at most one, of this stack.
  */
 function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
     const { node, deletedNodes, declaredNodes, isDeletedFirst } = context;
@@ -292,14 +292,24 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
     const deletedMemberIds = new Set(deletedNodes.flatMap(({ memberId }) => memberId ?? []));
     const otherMemberIds = cluster.members.map(({ id }) => memberIdToHex(id)).filter((id) => !deletedMemberIds.has(id));
     if (deletedMemberIds.size < 2 || otherMemberIds.length > 1) return undefined;
-    const stackNodes = [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(({ owner }) =>
-        areInSameStack(owner, node.owner),
-    );
+    const stackNodes = listStackNodes(node, cluster);
     if (!otherMemberIds.every((id) => stackNodes.some(({ memberId }) => memberId === id))) return undefined;
-    const ownNames = new Set([...stackNodes, ...deletedNodes].map(({ nodeName }) => nodeName));
-    const foreignNames = nodesThatCount(cluster, "cut-off")
-        .map(({ name }) => name)
-        .filter((name) => !ownNames.has(name));
+    return refuseEndBesideForeignNodes(context, cluster, nodesThatCount(cluster, "cut-off"));
+}
+
+function listStackNodes(node: DepartingNode, cluster: ClusterFacts): RecordedNode[] {
+    const recorded = [...recordedControllers(cluster, []), ...recordedWorkers(cluster)];
+    return recorded.filter(({ owner }) => areInSameStack(owner, node.owner));
+}
+
+/** For a run that removes every controller. Refuses if this stack does not own one of the `candidates`. */
+export function refuseEndBesideForeignNodes(
+    { node, deletedNodes }: NodeDeleteContext,
+    cluster: ClusterFacts,
+    candidates: readonly NodeObject[],
+): Refusal | undefined {
+    const ownNames = new Set([...listStackNodes(node, cluster), ...deletedNodes].map(({ nodeName }) => nodeName));
+    const foreignNames = candidates.map(({ name }) => name).filter((name) => !ownNames.has(name));
     if (foreignNames.length === 0) return undefined;
     const refusal = refuseDelete(
         `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,

@@ -31,6 +31,18 @@ describeScenes("a destroy beside a worker that the stack does not own", __filena
             assert.equal(scene.erased.length, 4);
         },
     },
+    ...["c1 c2", "c1 c2 c3"].map((cp) => ({
+        title: `erases none of ${cp} if Pulumi deletes them one by one, until that worker has left`,
+        start: { ...start, cp },
+        async play(scene: Scene) {
+            await addForeignWorker(scene);
+            assert.match(await scene.destroy({ parallel: 1 }), /does not own remain: w6\b/);
+            assert.deepEqual(scene.erased, []);
+            scene.sim.getHost("w6").powerOff();
+            scene.sim.cluster.store.delete(RESOURCES.nodes, "w6");
+            assert.deepEqual([await scene.destroy({ parallel: 1 }), scene.erased.toSorted()], ["", cp.split(" ")]);
+        },
+    })),
     {
         title: "removes targeted controllers one at a time",
         start,
