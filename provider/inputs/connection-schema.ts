@@ -44,7 +44,8 @@ export const seconds = number({ min: 0, expected: "0 or more seconds" });
 export const positiveInteger = number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 
 const sshFields: Fields = {
-    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: SSH_DEFAULTS.user },
+    // A directory's user is `name@domain`. With an IP address after the `@`, it is a mistaken `user@host`.
+    user: { shape: pattern(/^[^\s:@]+(@(?![\d.]+$)[^\s:@]+)?$/, "a user name"), fallback: SSH_DEFAULTS.user },
     port: {
         shape: number({ min: 1, max: 65535, integer: true, expected: "a port from 1 to 65535" }),
         fallback: SSH_DEFAULTS.port,

@@ -48,6 +48,14 @@ describe("check of private keys", () => {
     });
 });
 
+describe("check of the SSH user", () => {
+    it("accepts a user of a directory domain, but no address or password", () => {
+        assert.deepEqual(checkFailures({ connection: { user: "deploy@corp.example" } }), {});
+        for (const user of ["root@10.0.0.1", "root:secret@corp", "@corp", "deploy@"])
+            assert.deepEqual(Object.keys(checkFailures({ connection: { user } })), ["connection.user"], user);
+    });
+});
+
 describe("check of the environment", () => {
     it("accepts what a service can be given, and leaves it as it is", () => {
         const environment = { HTTP_PROXY: "http://user:p4ss@10.0.0.1:3128", _x1: "", QUOTED: '"a" $b \\' };
