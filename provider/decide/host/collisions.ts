@@ -97,6 +97,9 @@ export function duplicateMachineIdRefusal(name: string): Refusal {
     const shouldRecheck = true;
     return {
         ...refuse(what, [], "other-machine", shouldRecheck),
-        advice: "Give the new machine a unique ID (`rm /etc/machine-id && systemd-machine-id-setup`), then run again.",
+        // `systemd-machine-id-setup` would restore the ID from D-Bus's copy.
+        advice:
+            "Give the new machine a unique ID " +
+            "(`rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup`), then run again.",
     };
 }

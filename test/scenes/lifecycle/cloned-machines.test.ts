@@ -28,7 +28,7 @@ describe("two cloned machines with the same machine ID", () => {
         // The first machine is named by its Node if it has already registered.
         assert.match(
             results[refused] ?? "",
-            /the host has the same machine ID as (10\.77\.0\.3|w)[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
+            /the host has the same machine ID as (10\.77\.0\.3|w)[12]: their disks were probably cloned\n[^]*dbus\/machine-id && systemd-machine-id-setup[^]*#other-machine$/,
         );
         const host = sim.getHost(`w${refused + 1}`);
         assert.deepEqual([host.units.installed, host.files.exists("/etc/pulumi-mke")], [undefined, false]);

@@ -69,7 +69,7 @@ const COMMANDS: readonly [pattern: RegExp, effect: Effect][] = [
     [/^(?:systemctl (?:disable --now|stop) |k0s stop$)/, ({ host }) => host.stopService()],
     [/^(?:systemctl (?:re)?start |k0s start$)/, ({ host }) => restartService(host)],
     [/^(?:k0s reset|reset_k0s)$/, ({ host }) => resetK0s(host)],
-    [/^rm (?:-rf )?(.+)$/, ({ host }, paths) => paths.split(" ").forEach((path) => host.files.removeTree(path))],
+    [/^rm (?:-r?f )?(.+)$/, ({ host }, paths) => paths.split(" ").forEach((path) => host.files.removeTree(path))],
     [/^k0s etcd leave --peer-address (\S+)$/, ({ sim }, address) => removeMember({ address }, sim)],
     [
         /^(?:k0s )?kubectl -n kube-system delete lease (\S+)$/,
