@@ -2,13 +2,14 @@ import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
 import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/etcd/etcd-verdict";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ForwardingForbiddenError, RefusedError } from "../../basics/errors";
+import { ForwardingForbiddenError, RefusedError, MAY_PASS, reasonOf, recover } from "../../basics/errors";
+import { formatMessage } from "../../basics/message";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
 import type { HostOperation, Operation } from "../operation";
 import { requireRemovable } from "../checks/recheck-membership";
 import { loggedStage, nothingToDo, stage } from "../stage";
-import { COMMAND_SECONDS, commandDeadline } from "../timing";
+import { COMMAND_SECONDS, commandDeadline, scaledDeadline } from "../timing";
 import { withoutWaiting } from "../../basics/retry-scope";
 
 const STAGE = "leaving etcd";
@@ -18,44 +19,64 @@ const STAGE = "leaving etcd";
  */
 const LEAVE_STUCK_AFTER_MS = 60_000;
 
+const LEADERSHIP_STAGE = "moving etcd leadership";
+/** How long the helper may take to report a transfer that the old leader has confirmed. */
+const NEW_LEADER_SECONDS = 10;
+
 /**
- * If the target is etcd's leader, moves leadership to the helper: the remaining controller through which the cluster is
- * accessed. Without this, the API stalled for 7 s (observed.md 4).
+ * If the target is etcd's leader, moves leadership to another voter. Without this, the API stalled for 7 s
+ * (observed.md 4). Nothing else depends on it, so the operation continues once each voter has been tried.
  */
 export const moveEtcdLeadership = stage(
-    "moving etcd leadership",
+    LEADERSHIP_STAGE,
     COMMAND_SECONDS,
-    async ({ cluster, clusterFacts, inputs }: Operation, target: Host, member: Member, deadline: Deadline) => {
-        const { leaderId } = await cluster.etcd.status();
-        if (leaderId !== member.id) return nothingToDo("the target is not the leader");
-        // Another controller's update may restart its own helper.
+    async (operation: Operation, target: Host, member: Member) => {
+        const { cluster, clusterFacts, log } = operation;
+        const isLeader = async (): Promise<boolean> => (await cluster.etcd.status()).leaderId === member.id;
+        if (!(await isLeader())) return nothingToDo("the target is not the leader");
+        // The helper is the best choice, because it stays. But another controller's update may restart its own helper.
         const helperId = cluster.helperControllerFacts.memberId;
-        const otherVoter = clusterFacts.members.find(
-            ({ id, learner, health }) => id !== member.id && !learner && health === "healthy",
-        );
-        const successorId = member.id === helperId ? otherVoter?.id : helperId;
-        if (successorId === undefined) return nothingToDo("no other member can lead");
-        const etcd = await connectEtcd(target, inputs.dataDir, deadline);
-        try {
-            await etcd.moveLeader(successorId);
-        } finally {
-            etcd.close();
+        const voters = clusterFacts.members.filter(({ learner, health }) => !learner && health === "healthy");
+        const successorIds = [...new Set([helperId, ...voters.map(({ id }) => id)])].filter((id) => id !== member.id);
+        const failures: string[] = [];
+        for (const id of successorIds) {
+            const transfer = transferLeadership(operation, target, member, id).then(() => undefined);
+            const failure = await recover(transfer, [...MAY_PASS, "api-rejected"], reasonOf);
+            if (failure === undefined)
+                return `${id === helperId ? cluster.helperController.address : "another member"} leads now`;
+            if (!(await isLeader())) return "the target is no longer the leader";
+            failures.push(failure);
         }
-        await waitFor<true>({
-            stage: "moving etcd leadership",
-            host: target.address,
-            deadline,
-            isUninterruptible: true,
-            poll: async () => {
-                const currentLeaderId = (await cluster.etcd.status()).leaderId;
-                return currentLeaderId !== undefined && currentLeaderId !== member.id
-                    ? { done: true }
-                    : { pendingReason: "it is still the leader" };
-            },
-        });
-        return `${successorId === helperId ? cluster.helperController.address : "another member"} leads now`;
+        if (failures.length > 0) {
+            const what = "no member took over etcd's leadership, so the API may pause for some seconds";
+            log.warn(formatMessage({ what, evidence: failures }));
+        }
+        return nothingToDo("no other member can lead");
     },
 );
+
+/** Only the leader's own etcd can transfer the leadership. */
+async function transferLeadership(
+    { cluster, inputs }: Operation,
+    target: Host,
+    leader: Member,
+    successorId: bigint,
+): Promise<void> {
+    const etcd = await connectEtcd(target, inputs.dataDir, scaledDeadline(COMMAND_SECONDS, inputs));
+    await etcd.moveLeader(successorId).finally(() => etcd.close());
+    await waitFor<true>({
+        stage: LEADERSHIP_STAGE,
+        host: target.address,
+        deadline: scaledDeadline(NEW_LEADER_SECONDS, inputs),
+        isUninterruptible: true,
+        poll: async () => {
+            const { leaderId } = await cluster.etcd.status();
+            return leaderId !== undefined && leaderId !== leader.id
+                ? { done: true }
+                : { pendingReason: "it is still the leader" };
+        },
+    });
+}
 
 /** `moveEtcdLeadership` connects to the leader's own etcd, but only after the drain. */
 export async function requireForwardingOnLeader(

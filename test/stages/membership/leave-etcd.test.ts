@@ -313,6 +313,34 @@ describe("moving etcd leadership", () => {
         assert.equal(world.calls.at(-1), "etcd of c3 close");
     });
 
+    const refusal = (): ApiError =>
+        new ApiError({ stage: "asking etcd", what: "etcdserver: not leader", code: 9, kind: "api-rejected" });
+
+    it("asks the next voter if the first cannot take over", async () => {
+        const world: OperationFixture = buildOperation({ cluster: leading });
+        const moveLeader = async (id: bigint): Promise<void> => {
+            if (id === memberId("c1")) throw refusal();
+            world.etcd.leaderId = id;
+        };
+        assert.equal(await move(world, { moveLeader }), "another member leads now");
+    });
+
+    it("continues once every voter has been asked", async () => {
+        const world = buildOperation({ cluster: leading });
+        const outcome = await move(world, { moveLeader: () => Promise.reject(refusal()) });
+        assert.deepEqual(outcome, nothingToDo("no other member can lead"));
+        assert.equal(callsStartingWith(world.calls, "etcd of c3 moveLeader").length, 2);
+    });
+
+    it("asks no further voter after an election has ended the leadership", async () => {
+        const world: OperationFixture = buildOperation({ cluster: leading });
+        const moveLeader = async (): Promise<void> => {
+            world.etcd.leaderId = memberId("c2");
+            throw refusal();
+        };
+        assert.equal(await move(world, { moveLeader }), "the target is no longer the leader");
+    });
+
     it("keeps waiting while the target is leader or etcd has no leader", async () => {
         const enough = new Error("looked for long enough");
         for (const leaderId of [memberId("c3"), undefined]) {
