@@ -1,5 +1,7 @@
+import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Preflight, Role } from "../../model/inputs";
+import { lastHeartbeatOf } from "../../model/membership/heartbeats";
 import { isBeforeMinor } from "../../model/versions/k0s-version";
 
 /** Distributions for MKE 4 and k0s, matched against `ID` and `ID_LIKE` of os-release. */
@@ -24,6 +26,8 @@ const SUPPORTED_OS = [
 export interface ClockReading {
     readonly beforeProbe: number;
     readonly afterProbe: number;
+    /** Tells which controller runs that API server, and what time the other controllers have. */
+    readonly cluster?: ClusterFacts | undefined;
 }
 
 /**
@@ -105,22 +109,48 @@ function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): s
     return [`cgroup v2 is required, found ${host.cgroupVersion === undefined ? "none" : "v1"}`];
 }
 
-/**
- * Reports only the smallest skew that fits the readings, because both clocks report whole seconds, and the host's clock
- * was read at an unknown time between `beforeProbe` and `afterProbe`.
- */
-function clockProblems(
-    { clock }: HostFacts,
-    { maxClockSkew }: Preflight,
-    { beforeProbe, afterProbe }: ClockReading,
-): string[] {
-    const secondsBehind = beforeProbe / 1000 - (clock + 1);
-    const secondsAhead = clock - (afterProbe / 1000 + 1);
-    if (maxClockSkew === false || Math.max(secondsBehind, secondsAhead) <= maxClockSkew) return [];
-    const skew =
-        secondsAhead > secondsBehind ? `${Math.ceil(secondsAhead)} s ahead of` : `${Math.ceil(secondsBehind)} s behind`;
+function clockProblems(host: HostFacts, preflight: Preflight, reading: ClockReading): string[] {
+    const { maxClockSkew } = preflight;
+    const skew = secondsAheadOfApiServer(host, reading);
+    if (maxClockSkew === false || Math.abs(skew) <= maxClockSkew) return [];
+    const limit = `the limit is ${maxClockSkew} s (preflight.maxClockSkew)`;
+    const controller = findSkewedController(host, preflight, reading);
     return [
-        `its clock is ${skew} the API server's; the limit is ${maxClockSkew} s (preflight.maxClockSkew): ` +
-            "synchronise both, e.g. with chrony",
+        controller === undefined
+            ? `its clock is ${describeSkew(skew)} the API server's; ${limit}: synchronise both, e.g. with chrony`
+            : `the clock of controller ${controller} is ${describeSkew(-skew)} this host's, and disagrees with ` +
+              `the other controllers; ${limit}`,
     ];
+}
+
+/**
+ * The address of the controller whose API server gave the time, if most other controllers side with the host against
+ * it. Each controller dates its Leases by its own clock.
+ */
+export function findSkewedController(
+    host: HostFacts,
+    { maxClockSkew }: Preflight,
+    reading: ClockReading,
+): string | undefined {
+    const { cluster } = reading;
+    const hostSkew = secondsAheadOfApiServer(host, reading);
+    if (cluster === undefined || maxClockSkew === false || Math.abs(hostSkew) <= maxClockSkew) return undefined;
+    const { memberId, address } = cluster.helperController;
+    const skews = cluster.members
+        .filter(({ id, health }) => id !== memberId && health === "healthy")
+        .map((member) => (lastHeartbeatOf(member, cluster) - cluster.now) / 1000);
+    const agreeing = skews.filter((skew) => Math.abs(skew - hostSkew) <= Math.min(maxClockSkew, Math.abs(skew)));
+    return agreeing.length > skews.length / 2 ? address : undefined;
+}
+
+/**
+ * The smallest skew that fits the readings, because both clocks report whole seconds, and the host's clock was read at
+ * an unknown time between `beforeProbe` and `afterProbe`. Negative if the host is behind.
+ */
+function secondsAheadOfApiServer({ clock }: HostFacts, { beforeProbe, afterProbe }: ClockReading): number {
+    return Math.max(0, clock - (afterProbe / 1000 + 1)) - Math.max(0, beforeProbe / 1000 - (clock + 1));
+}
+
+function describeSkew(seconds: number): string {
+    return `${Math.ceil(Math.abs(seconds))} s ${seconds > 0 ? "ahead of" : "behind"}`;
 }

@@ -1,7 +1,8 @@
 import { formatMessage, formatProblems } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
-import { type ClockReading, preflightFor, preflightProblems } from "../../decide/host/preflight";
+import { type ClockReading, findSkewedController, preflightFor, preflightProblems } from "../../decide/host/preflight";
+import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { InstallContext, HostContext } from "../operation";
 import { stage } from "../stage";
@@ -26,6 +27,10 @@ export interface PreflightTarget extends InstallContext {
     readonly clockReading?: ClockReading;
 }
 
+const CORRECT_HOST_ADVICE =
+    "Correct the host, or its image or user data: `hooks.beforeAdd` is too late, because it runs after this check. " +
+    "The thresholds are set in `preflight`.";
+
 /**
  * Checks that a host meets the requirements for installing k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes
  * nothing.
@@ -48,13 +53,16 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         clockReading,
     );
     if (problems.length > 0) {
+        const controller = clockReading && findSkewedController(host, inputs.preflight, clockReading);
+        const isHostAtFault = controller === undefined || problems.length > 1;
         throw hostRefusal(operation, {
             stage: "pre-flight",
             host: host.address,
             what: formatProblems(problems),
-            advice:
-                "Correct the host, or its image or user data: `hooks.beforeAdd` is too late, because it runs after this check. " +
-                "The thresholds are set in `preflight`.",
+            advice: [
+                controller && `Synchronise the clock of ${controller}, e.g. with chrony, then run again.`,
+                isHostAtFault ? CORRECT_HOST_ADVICE : undefined,
+            ],
         });
     }
 });
@@ -65,14 +73,17 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
  * the API server's clock.
  */
 export async function measureHostClock(
-    { hostFacts, inputs, target }: HostContext,
+    { hostFacts, inputs, target, clusterFacts }: HostContext & { readonly clusterFacts?: ClusterFacts },
     kube: Kube,
     deadline: Deadline,
 ): Promise<{ readonly host: HostFacts; readonly clockReading?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
     const beforeProbe = kube.now();
     const { clock } = await reprobe({ target, inputs }, deadline);
-    return { host: { ...hostFacts, clock }, clockReading: { beforeProbe, afterProbe: kube.now() } };
+    return {
+        host: { ...hostFacts, clock },
+        clockReading: { beforeProbe, afterProbe: kube.now(), cluster: clusterFacts },
+    };
 }
 
 /** The k0s version that a join installs. */

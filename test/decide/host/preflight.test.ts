@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { preflightProblems } from "../../../provider/decide/host/preflight";
 import type { HostFacts } from "../../../provider/model/host";
 import type { Preflight, Role } from "../../../provider/model/inputs";
-import { blankHost, NOW } from "../build";
+import { blankHost, cluster, NOW } from "../build";
 
 const WANTED: Preflight = {
     ...{ os: true, minCpus: 2, minMemoryMiB: 1000, minDiskMiB: 5000, cgroupV2: true },
@@ -57,6 +57,17 @@ describe("a host that is to become a node", () => {
         assert.equal([...found(52, slow), ...found(-32, slow)].length, 2);
         assert.equal(found(9, undefined, { maxClockSkew: 5 }).length, 1);
         assert.deepEqual(found(9999, undefined, { maxClockSkew: false }), []);
+    });
+
+    it("is not blamed for the clock of a controller that disagrees with the others", () => {
+        const found = (c2: number, c3: number): string => {
+            const heartbeats = { "k0s-ctrl-c2": NOW + c2 * 1000, "k0s-ctrl-c3": NOW + c3 * 1000 };
+            const reading = { beforeProbe: NOW, afterProbe: NOW, cluster: { ...cluster(), heartbeats, now: NOW } };
+            return preflightProblems(blankHost("w1", { clock: NOW / 1000 - 120 }), WANTED, "worker", reading).join();
+        };
+        assert.match(found(-124, -121), /^the clock of controller 10\.0\.0\.1 is 119 s ahead of this host's/);
+        assert.match(found(-124, -1), /^its clock is 119 s behind/);
+        assert.match(found(-4, -1), /^its clock is 119 s behind/);
     });
 
     it("skips the checks that the program disables", () => {
