@@ -12,15 +12,17 @@ import { adviceText } from "../../basics/errors";
 import { permitRemovalAdvice } from "../../model/waivers";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
-import type { OperationRecord } from "../../model/host";
+import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import { type DepartingNode, findKeyInComponent, type Lifecycle, type ListedHost } from "../../model/program/intent";
 import { areInSameStack } from "../../model/program/owner";
 import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { findNodeAndMember, statusOf } from "./dead-nodes";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
+import { isOtherMachine } from "../identity/identity";
+import { hasK0sState } from "../join/bootstrap";
 import { isProviderRequestedLeave } from "../etcd/etcd-verdict";
-import type { Refusal } from "../plans/refusal";
+import { type Refusal, refuse } from "../plans/refusal";
 
 /** The joining node, and what the provider knows about the Pulumi program. */
 export interface ReplacementContext {
@@ -45,7 +47,9 @@ export interface ReplacementContext {
     };
     /** The nodes in the stack's state that Pulumi replaces in this run. */
     readonly replaced: readonly Predecessor[];
-    /** The joining machine's addresses, and hosts that the program is known to keep. */
+    /** The nodes whose address has passed to the joining machine. See `findDisplacedNodes`. */
+    readonly displaced?: readonly Predecessor[];
+    /** The joining machine's addresses, and hosts that the program is known to keep as nodes of this kind. */
     readonly keptAddresses: readonly string[];
     /** Hosts whose removal the user has permitted in the environment variable `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly removeUnreachableHosts: readonly string[];
@@ -66,7 +70,7 @@ export interface Predecessor {
  * node, or if k0s was erased from its host. Each node must still be proven dead before its removal.
  */
 export function findDownPredecessors(context: ReplacementContext, cluster: ClusterFacts): Predecessor[] {
-    const { kind, replaced, keptAddresses, component, records } = context;
+    const { kind, replaced, displaced = [], keptAddresses, component, records } = context;
     const ghosts = selectPermittedGhosts(context);
     // `token` is the unique ID that a resource writes to its Node.
     const isReplacedInRun = ({ memberId, token }: DepartingNode): boolean =>
@@ -85,7 +89,28 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     const obsolete = [...replacedPredecessors, ...recordedPredecessors].filter(
         ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
-    return [...obsolete, ...ghosts.map((node) => ({ node, mayRemoveUnreachable: true }))];
+    const predecessors = [...obsolete, ...ghosts.map((node) => ({ node, mayRemoveUnreachable: true }))];
+    const isListed = ({ node: { nodeName } }: Predecessor): boolean =>
+        predecessors.some(({ node }) => node.nodeName === nodeName);
+    return [...predecessors, ...displaced.filter((predecessor) => !isListed(predecessor))];
+}
+
+/**
+ * Finds the down nodes of the stack's other resources, of either kind, whose address leads to the joining machine. A
+ * cloud may give a terminated instance's address to any new instance. The host must be blank, so that a node with a
+ * new machine ID is never taken for another machine (safety.md 4).
+ */
+export function findDisplacedNodes(owner: string, host: HostFacts, cluster: ClusterFacts): RecordedNode[] {
+    if (hasK0sState(host)) return [];
+    return [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(
+        (node) =>
+            haveCommonAddress(addressesOf(node), host.addresses) &&
+            node.owner !== owner &&
+            areInSameStack(node.owner, owner) &&
+            // A controller without a Node has no recorded machine ID. But a blank host cannot run its member.
+            (node.memberId !== undefined || isOtherMachine(host, node)) &&
+            isDown(node, cluster),
+    );
 }
 
 /** A removal that was killed after the member had left is known only from its record, and from the user's permission. */
@@ -204,6 +229,24 @@ export function selectRemovableNodes(
                 mayRemoveUnreachable && findProtectingOption(node) === undefined && !attemptedHosts.includes(node.host),
         )
         .map(({ node }) => node);
+}
+
+/** Explains that a dead node, which the user has not given up, still has the joining machine's address. */
+export function refuseDisplacedNode(
+    context: ReplacementContext,
+    blocking: readonly Predecessor[],
+): Refusal | undefined {
+    const { node } = blocking.find((one) => !one.mayRemoveUnreachable && context.displaced?.includes(one)) ?? {};
+    if (node === undefined) return undefined;
+    const what = `the address ${node.host} still belongs to the node ${node.nodeName}, which is down`;
+    const refusal = refuse(what, [`its resource is ${node.owner}`], "name-taken");
+    return {
+        ...refusal,
+        advice: permitRemovalAdvice(`If the machine of ${node.nodeName} is gone for good`, [
+            ...context.removeUnreachableHosts,
+            node.host,
+        ]),
+    };
 }
 
 /** Extends a refusal with advice on how to remove the blocking predecessors. */

@@ -24,7 +24,7 @@ import { findStoredMember, READOPT_ADVICE } from "../identity/new-machine-id";
 import { canReachOriginalHost, findTargetNode, removalTargetAddresses } from "./removal-target";
 import { isForeignClusterScenario } from "../identity/scenario";
 import { refuseUnverifiedEtcd } from "../etcd/unresponsive-etcd";
-import { isMemberOfOtherMachine } from "./reused-address";
+import { hasLeftItsAddress, isMemberOfOtherMachine } from "./reused-address";
 import { refuseUnreachable, wasLostInRestore } from "../dead-nodes/unreachable";
 import { isOwnMember } from "../etcd/member-ownership";
 import { lookUpMatrixCell, type RemoveSteps } from "../tables/matrix";
@@ -55,6 +55,10 @@ import { apiAccessAfterRemoval, findStrandedWorkers } from "../api-access/strand
 export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
     const ownershipOutcome = checkOwnershipForRemoval(situation, findTargetNode(situation));
     if (ownershipOutcome !== undefined) return ownershipOutcome;
+    if (hasLeftItsAddress(situation)) {
+        const why = "it has already left the cluster, and another controller has its address now";
+        return { kind: "leave-alone", why, shouldRecheck: false };
+    }
     const planOutline = canReachOriginalHost(situation)
         ? outlineWithHostAccess(situation)
         : outlineClusterOnlyRemoval(situation);

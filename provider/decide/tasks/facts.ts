@@ -19,6 +19,7 @@ import type { RemovalSituation, TargetEtcd, UnresponsiveEtcd } from "../plans/pl
 import {
     blockingPredecessors,
     isGhostOrItsRemains,
+    refuseDisplacedNode,
     selectRemovableNodes,
     type ReplacementContext,
     withoutNodes,
@@ -195,6 +196,9 @@ export function decideWithoutDeadNodes<P extends Plan>(
         // `failsWithoutWaiting` has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
             plan.failsWithoutWaiting !== true && ["quorum", "name-taken", "ghost-member"].includes(plan.topic ?? "");
+        const displacedRefusal = refuseDisplacedNode(replacement, blocking);
+        if (displacedRefusal !== undefined && ["wrong-role", "other-owner"].includes(plan.topic ?? ""))
+            return displacedRefusal;
         return mayBeCausedByDeadNode
             ? withPredecessorAdvice(plan, replacement, cluster, blocking, attemptedHosts)
             : plan;

@@ -46,15 +46,24 @@ export function pinnedKeyAt(run: Run, address: string): string | undefined {
 /** True if the user has given up the node's machine, or puts a new node at its address. */
 export function expectsNewMachine(run: Run, node: PinnedNode): boolean {
     const { program, permissions } = run;
-    // Pulumi checks a component's later nodes only after its first.
+    if (permitsRemoval(run, node) || permissions.isGranted(node)) return true;
     const resource = program.resourceOf(node);
-    const current = program.declarationOf(node)?.inputs ?? program.components.find(resource?.component)?.settings;
-    const onUnreachable = current?.["onUnreachable"] ?? node.onUnreachable;
-    if (onUnreachable === "remove-from-cluster" || permissions.isGranted(node)) return true;
     const isSuccessorDeclared = program
         .nodes()
         .some((other) => isAt(other, node.host) && (other !== resource || other.isReplacement === true));
     return isSuccessorDeclared || hasPendingCreate(run, node.host);
+}
+
+/** True if the resource's `onUnreachable` gives up its stored node at this address, even before Pulumi has shown it. */
+export function permitsRemovalAt(run: Run, address: string, owner: string): boolean {
+    return listNodesAt(run, address).some((node) => node.owner === owner && permitsRemoval(run, node));
+}
+
+function permitsRemoval({ program }: Run, node: PinnedNode): boolean {
+    // Pulumi checks a component's later nodes only after its first.
+    const component = program.components.find(program.resourceOf(node)?.component);
+    const current = program.declarationOf(node)?.inputs ?? component?.settings;
+    return (current?.["onUnreachable"] ?? node.onUnreachable) === "remove-from-cluster";
 }
 
 function expectedKeyOf(run: Run, node: PinnedNode): string | undefined {

@@ -7,21 +7,26 @@ import type { Kube } from "../../adapters/kube";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { listRemovableGhosts } from "../../decide/inventory/ghosts";
 import type { RemovePlan } from "../../decide/plans/plan";
-import type { ReplacementContext } from "../../decide/dead-nodes/predecessors";
+import { findDisplacedNodes, type Predecessor, type ReplacementContext } from "../../decide/dead-nodes/predecessors";
 import { findNodeAndMember, statusOf } from "../../decide/dead-nodes/dead-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
-import { addressesOf } from "../../model/addresses";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import { unreachableHostsFromEnv } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
 import { verifyDead } from "../../stages/checks/verify-dead";
+import { borrowInputs } from "../inventory/borrowed-inputs";
+import { permitsRemovalAt } from "./host-keys";
 import { removeNode } from "./remove-node";
 import { type DeadNode, newNode } from "./session";
 import type { Task } from "./task";
+
+type ReplacementFacts = Pick<Facts, "inputs" | "host" | "cluster" | "records" | "ghosts"> &
+    Partial<Pick<Facts, "state">>;
 
 /**
  * Collects the data that determines which dead nodes an operation may remove. The `Facts` describe the operation's own
@@ -29,13 +34,21 @@ import type { Task } from "./task";
  */
 export function replacementContextOf(
     run: Run,
-    { inputs, host, cluster, records, ghosts = [] }: Pick<Facts, "inputs" | "host" | "cluster" | "records" | "ghosts">,
+    { inputs, host, cluster, records, ghosts = [], state }: ReplacementFacts,
     component: Component | undefined = run.program.componentOf(inputs),
 ): ReplacementContext {
     const { program } = run;
     const { owner } = inputs;
+    const kind = nodeKindOf(inputs.role);
+    const otherKindHosts = program.nodes().flatMap((node) => (node.kind === kind ? [] : (node.host ?? [])));
+    const asPredecessor = (node: DepartingNode): Predecessor => ({
+        // Only a controller's resource options are recorded in the cluster.
+        node: { ...node, lifecycle: node.lifecycle ?? program.lifecycleOf({ role: kindOf(node), owner: node.owner }) },
+        mayRemoveUnreachable:
+            haveCommonAddress([node.host], unreachableHostsFromEnv()) || permitsRemovalAt(run, inputs.host, node.owner),
+    });
     return {
-        kind: nodeKindOf(inputs.role),
+        kind,
         owner,
         records,
         removeUnreachableHosts: unreachableHostsFromEnv(),
@@ -57,8 +70,14 @@ export function replacementContextOf(
                 return permitsDeadRemoval(run.removalInputs(old));
             },
         })),
-        // The addresses that the program still uses.
-        keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
+        // To a stored node that was renamed, its own objects would look like another resource's.
+        displaced:
+            state?.nodeName === undefined && host ? findDisplacedNodes(owner, host, cluster).map(asPredecessor) : [],
+        keptAddresses: [
+            inputs.host,
+            ...(host === undefined ? [] : addressesOf(host)),
+            ...program.hosts().filter((address) => !otherKindHosts.includes(address)),
+        ],
     };
 }
 
@@ -81,6 +100,10 @@ export async function replacesRemovedDeadNode(
     return parseRemovedControllers(await kube.clusterAnnotations()).at(-1)?.wasDead === true;
 }
 
+function kindOf({ memberId }: DepartingNode): NodeKind {
+    return memberId === undefined ? "worker" : "controller";
+}
+
 function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {
     return onUnreachable === "remove-from-cluster";
 }
@@ -88,7 +111,7 @@ function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknow
 /**
  * Builds the inputs and state for removing a dead node, since Pulumi has not called `delete` with them yet. If the dead
  * node is being replaced, its stored state is known from Pulumi's `diff` call. Otherwise this copies the blocked node's
- * `inputs`, without the settings that identify a machine.
+ * `inputs`, without the settings that identify a machine, or borrows from a node of the dead node's kind.
  */
 export function deadNodeOf(run: Run, { inputs, cluster }: Facts, departingNode: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helperController;
@@ -98,16 +121,15 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, departingNode: 
     const { hostKey: _, ...connection } = inputs.connection;
     const { nodeName: _name, privateAddress: _address, ...sharedInputs } = inputs;
     // The copied role may be wrong: a dead controller that has a Node object also ran a kubelet.
-    const hasKubelet = inputs.role === "controller" && findNodeAndMember(departingNode, cluster).node !== undefined;
-    const deadNodeInputs: NodeInputs = storedState
-        ? run.removalInputs(storedState)
-        : {
-              ...sharedInputs,
-              connection,
-              role: hasKubelet ? "controller+worker" : inputs.role,
-              owner: departingNode.owner,
-              host: departingNode.host,
-          };
+    const hasNode = findNodeAndMember(departingNode, cluster).node !== undefined;
+    const role = inputs.role === "controller" && hasNode ? "controller+worker" : inputs.role;
+    const { owner, host, nodeName } = departingNode;
+    const kind = kindOf(departingNode);
+    const copyInputs = (): NodeInputs =>
+        kind === nodeKindOf(role)
+            ? { ...sharedInputs, connection, role, owner, host }
+            : borrowInputs(run, { kind, owner, host, nodeName, hasNode, notReadyWorkers: 0 }, inputs);
+    const deadNodeInputs = storedState ? run.removalInputs(storedState) : copyInputs();
     // The plan has already verified that the user permits this removal. The permission may have come from another
     // source than these inputs, such as `PULUMI_MKE_REMOVE_UNREACHABLE`, so set `onUnreachable` explicitly.
     const inputsWithPermission = {

@@ -50,7 +50,15 @@ export function announceWipedRemovals(run: Run, cluster: ClusterFacts, removed: 
     const isKeptAndWiped = (node: DepartingNode): boolean =>
         cluster.wipedNodes?.some(({ owner }) => owner === node.owner) === true ||
         (isErased(node, cluster) && run.program.nodes().some(({ host }) => host === node.host));
-    for (const { owner, host, nodeName } of removed.filter(isKeptAndWiped))
+    // The blank machine is another resource's, so nothing is erased.
+    const hasLostAddress = ({ owner, host, memberId }: DepartingNode): boolean =>
+        run.program
+            .nodes()
+            .filter((other) => other.host === host && other.owner !== owner)
+            .some(
+                ({ kind, isReplacement }) => isReplacement === true || (kind === "worker") !== (memberId === undefined),
+            );
+    for (const { owner, host, nodeName } of removed.filter((node) => isKeptAndWiped(node) && !hasLostAddress(node)))
         stackLog(owner, nodeName).warn(
             `the wiped node ${nodeName} (${host}) leaves the cluster first, and what k0s has left on its host is ERASED`,
         );

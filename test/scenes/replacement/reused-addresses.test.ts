@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MACHINE_ANNOTATION } from "../../../provider/model/membership/node-identity";
 import type { Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
-import { describeScenes } from "../../world/engine/describe-scenes";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
 const all = { onUnreachable: "remove-from-cluster" } as const;
 const start = { cp: "c1 c2 c3", balancer: "spread", all, token: {} } as const;
@@ -35,7 +35,41 @@ const DEAD_CONTROLLERS = [
     { role: "controller", hostName: "c3", cp: "c1 c2 - c4", isRecorded: false },
 ] as const;
 
+/** The dead node's address passes to the new machine of another resource. */
+const PASSED_ADDRESSES = [
+    { dead: "c3", heir: "another controller", cp: "c3 c2 c4", pool: "w1" },
+    { dead: "c3", heir: "a worker", cp: "c1 c2 c4", pool: "c3" },
+    { dead: "w1", heir: "a controller", cp: "c1 w1 c3", pool: "w2" },
+];
+const withWorker = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1" } } as const;
+
 describeScenes("reused addresses", __filename, [
+    ...PASSED_ADDRESSES.map(({ dead, heir, cp, pool }) => ({
+        title: `one run replaces the dead ${dead}, whose address has passed to ${heir}`,
+        start: { ...withWorker, all },
+        async play(scene: Scene) {
+            await reuseAddress(scene, dead, dead);
+            assert.equal(await scene.preview({ cp, pools: { pool } }), "");
+            await scene.up({ cp, pools: { pool } });
+            assert.deepEqual(scene.sim.memberNames().sort(), cp.split(" ").sort());
+            assert.deepEqual(scene.usable, [pool]);
+            assert.ok(!scene.erased.includes(dead));
+            assert.doesNotMatch(scene.warnings, /ERASED/);
+        },
+    })),
+    {
+        title: "a dead worker whose address has passed to a controller is removed only with permission",
+        start: withWorker,
+        async play(scene: Scene) {
+            await reuseAddress(scene, "w1", "w1");
+            const edit = { cp: "c1 w1 c3", pools: { pool: "w2" } };
+            const errors = await scene.tryUp(edit);
+            assert.match(errors, /still belongs to the node w1, which is down/);
+            assert.notEqual(scene.node("w1"), undefined);
+            await scene.up(edit, advisedOverride(errors));
+            assert.deepEqual(scene.sim.memberNames().sort(), ["c1", "c3", "w1"]);
+        },
+    },
     ...DEAD_CONTROLLERS.map(({ role, hostName, cp, isRecorded }) => ({
         title: `the hosts "${cp}" replace a dead ${role} whose address the instance ${hostName} has`,
         start: { ...start, role },
