@@ -5,16 +5,10 @@ import { duplicateMachineIdRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
 import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
+import { refuseOtherHostKey } from "../repair/refuse-repair";
 import { refuseCopyOfLiveNode } from "../identity/copied-node";
 import { adviceIfAliasImpossible } from "../identity/moved-node";
-import {
-    type Facts,
-    toMatrixSituation,
-    decideWithGuards,
-    type Plan,
-    type Situation,
-    decideWithoutDeadNodes,
-} from "./facts";
+import { type Facts, toMatrixSituation, decideWithGuards, type Plan, decideWithoutDeadNodes } from "./facts";
 import { withJoinRecord } from "./join-attempts";
 
 export type AddPlanWithHost = AddPlan & Plan & { readonly host: HostFacts };
@@ -57,7 +51,10 @@ export function continuesJoin({ steps: { kind } }: Pick<AddPlan, "steps">): bool
     return kind === "continue-worker" || kind === "continue-controller";
 }
 
-export function refuseUnreachableHost({ unreachableReason = "unknown reason" }: Situation): Refusal {
+export function refuseUnreachableHost(facts: Facts): Refusal {
+    const { unreachableReason = "unknown reason", hasHostKeyMismatch, state } = facts;
+    // A failed join has pinned the key, and its machine may have been reinstalled since.
+    if (hasHostKeyMismatch === true && state.hostKey !== undefined) return refuseOtherHostKey(facts);
     return {
         ...refuse(`the host is unreachable: ${unreachableReason}`, []),
         advice: adviceText([

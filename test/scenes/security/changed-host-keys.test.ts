@@ -132,6 +132,24 @@ describeScenes("a changed host key at a dead node's address", __filename, [
         },
     },
     {
+        title: "is confirmed as advised if the machine of a failed join was reinstalled",
+        start: PLAIN,
+        async play(scene) {
+            const edit = { pools: { pool: "w1 w2" } };
+            scene.sim.getHost("w2").dropsPodTraffic = "inbound";
+            assert.match(await scene.tryUp(edit), /cut off/);
+            scene.sim.getHost("w2").dropsPodTraffic = undefined;
+            const assertNoLogin = await replaceMachine(scene, "w2");
+            const error = await scene.tryUp(edit);
+            assert.match(error, /different SSH host key/);
+            assertNoLogin();
+            const options = { ...REFRESH, ...advisedOverride(error) };
+            assert.equal(await scene.preview(edit, options), "");
+            await scene.up(edit, options);
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3", "w1", "w2"]);
+        },
+    },
+    {
         title: "needs no confirmation if the wiped machine has kept its key @long",
         start: PLAIN,
         async play(scene) {
