@@ -45,8 +45,6 @@ export interface ErrorDetails extends Message {
     /** The host's address. Absent if the error does not concern a single host. */
     readonly host?: string | undefined;
     readonly exitCode?: number | undefined;
-    /** The former name of `evidence`. */
-    readonly output?: string;
     /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
     readonly timeoutsToRaise?: readonly string[] | undefined;
     /** The section of the runbook that covers diagnosis and repair. */
@@ -129,7 +127,7 @@ export abstract class MkeError extends Error {
 
     /** Unabridged. For a failed command, this is its output. */
     get evidence(): string {
-        return splitLines(this.details.evidence ?? this.details.output).join("\n");
+        return splitLines(this.details.evidence).join("\n");
     }
 
     get diagnosis(): Diagnosis {
@@ -331,7 +329,7 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 }
 
 function formatErrorMessage(details: ErrorDetails): string {
-    const { evidence = details.output, advice, followsFailure = false } = details;
+    const { evidence, advice, followsFailure = false } = details;
     const topic = followsFailure ? undefined : details.topic;
     const message = formatMessage({
         what: summaryOf(details),
