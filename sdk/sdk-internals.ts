@@ -20,6 +20,8 @@ interface ResourceInternals {
     readonly __pulumiType: string;
     readonly __parentResource: pulumi.Resource | undefined;
     readonly __protect: boolean | undefined;
+    readonly __childResources?: ReadonlySet<pulumi.Resource>;
+    __transformations: readonly unknown[] | undefined;
 }
 
 /**
@@ -179,6 +181,17 @@ export async function hasProgramFailed(): Promise<boolean> {
     if (stack === undefined) return hasLoggedError;
     const outputs = internalsOf(stack.outputs).promise();
     return Promise.race([hasLoggedError, outputs.then(() => hasLoggedError)]).catch(() => true);
+}
+
+/** Shows `watch` each resource declared from now on. A stack transformation would miss the children of older components. */
+export function watchDeclarations(
+    watch: (declaration: pulumi.ResourceTransformationArgs) => undefined,
+    parent: pulumi.Resource | undefined = sdk.runtime.getStackResource(),
+): void {
+    if (parent === undefined) return;
+    const internals = requireMembers<ResourceInternals>(parent, ["__transformations"]);
+    internals.__transformations = [...(internals.__transformations ?? []), watch];
+    for (const child of internals.__childResources ?? []) watchDeclarations(watch, child);
 }
 
 /** True in a unit test that has called `setMocks`. */

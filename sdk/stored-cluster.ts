@@ -22,6 +22,13 @@ export async function locateCluster(cluster: unknown): Promise<StoredCluster<Dec
     return findStoredCluster(asNonEmptyString(id), { referred, declared: declaredControllers(), stored });
 }
 
+/** The IDs of the stored clusters of which the program declares a controller. */
+export async function listDeclaredClusterIds(): Promise<(string | undefined)[]> {
+    const { nodes: stored } = listStoredNodes({ resources: await readStoredState(), pendingCreates: [] });
+    const declared = declaredControllers();
+    return declared.map((one) => findStoredCluster(undefined, { referred: [one], declared, stored }).id);
+}
+
 /**
  * The cluster's ID, for a Kubernetes provider's `clusterIdentifier`. It has no dependencies, because Pulumi deletes the
  * provider's objects ahead of any dependency that it deletes first. `observed` is used if the state has no answer.

@@ -13,6 +13,8 @@ import { readStoredResources } from "../operations/reconcile/stored-outputs";
 import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";
 
+type StoredIdentity = Pick<NodeOutputs, "owner" | "token" | "role" | "host">;
+
 /** Call for a stored controller that the program drops, or gives another address. */
 export function requireUnusedServer(kubeconfigs: readonly StoredKubeconfig[] | undefined, controller: RawObject): void {
     const addresses = [controller["host"], controller["peerAddress"]].flatMap((address) => asString(address) ?? []);
@@ -34,7 +36,7 @@ export async function mayHaveNewMachine(run: Run, old: NodeOutputs, isUpdate: bo
     return resources.some(({ urn, isPendingDelete }) => machines.includes(urn) && (isUpdate || isPendingDelete));
 }
 
-function resourcesOf({ token }: NodeOutputs, resources: readonly StoredResource[]): StoredResource[] {
+function resourcesOf({ token }: StoredIdentity, resources: readonly StoredResource[]): StoredResource[] {
     return resources.filter(({ outputs }) => outputs["token"] === token);
 }
 
@@ -44,7 +46,7 @@ function resourcesOf({ token }: NodeOutputs, resources: readonly StoredResource[
  */
 export async function requireIndependentProviders(
     run: Run,
-    old: NodeOutputs,
+    old: StoredIdentity,
     machineInputs: readonly string[],
 ): Promise<void> {
     // `destroy --target-dependents` makes the same calls, and is meant to delete the dependents.
@@ -65,12 +67,22 @@ export async function requireIndependentProviders(
     if (urns.length > 0) throw providerError(old.host, urns, reason);
 }
 
+/** Call for a delete-first node that seems new. So does one that `--replace` names, and Pulumi calls no `diff` for it. */
+export async function requireIndependentOfStoredNode(run: Run, inputs: RawObject): Promise<void> {
+    const { owner, role, host } = inputs as unknown as StoredIdentity;
+    const stored = (await readStoredResources(run, owner))?.find(
+        (node) => node.outputs["owner"] === owner && !node.isPendingDelete && !node.isPendingReplacement,
+    );
+    if (stored)
+        await requireIndependentProviders(run, { owner, role, host, token: String(stored.outputs["token"]) }, []);
+}
+
 function providerError(host: string | undefined, urns: readonly string[], reason: string): RefusedError {
     const advice: Advice = [
         "The node was not changed.",
         "Make sure that the provider has this input, with the `cluster` of its kubeconfig:",
         `    ${IDENTIFIER_LINE}`,
-        "Store it in a run of its own, then run `pulumi up` again:",
+        "Store it in a run of its own, then repeat this run:",
         `    pulumi up ${urns.map((urn) => `--target ${shellQuoteIfNeeded(urn)}`).join(" ")}`,
         "If a run has already replaced a machine, also target that machine's node, or Pulumi may delete the old machine too early.",
     ];

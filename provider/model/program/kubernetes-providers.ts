@@ -20,8 +20,9 @@ export const IDENTIFIER_LINE = "clusterIdentifier: mke.getClusterOutput({ cluste
 /** The start of the cluster entry that `renderKubeconfig` writes. */
 const CLUSTER_ENTRY = /name: mke-(\S+)\s+cluster:\s+server: (\S+)/;
 
+/** False for a default provider, whose kubeconfig comes from the stack's configuration, and so follows no node. */
 export function isKubernetesProvider(urn: string): boolean {
-    return /(::|\$)pulumi:providers:kubernetes::/.test(urn);
+    return /(::|\$)pulumi:providers:kubernetes::(?!default_\d)/.test(urn);
 }
 
 /** Requires decrypted outputs. A provider's outputs repeat its inputs. */

@@ -5,7 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { afterEach, it } from "mocha";
 import * as mke from "pulumi-mke";
-import { K0S_VERSION, type K0sConfig } from "../../world/sim";
+import { K0S_VERSION, type K0sConfig, type Simulation, startSimulation } from "../../world/sim";
 import { killProcess } from "../../world/support/engine-processes";
 import { KubernetesPlugin } from "../e2e/kubernetes-plugin";
 import { Cloud, Machine } from "../e2e/machines";
@@ -32,6 +32,7 @@ class Claim extends pulumi.CustomResource {}
 
 let plugin: KubernetesPlugin | undefined;
 let cloud: Cloud | undefined;
+let other: Simulation | undefined;
 
 function declareControllers({ sim }: EndToEndScene, { form, hosts, image, inputs }: Program) {
     const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 1 };
@@ -154,7 +155,8 @@ describeEngine("a Kubernetes provider with a volume claim", (startScene) => {
     afterEach(async () => {
         cloud?.close();
         await plugin?.close();
-        [cloud, plugin] = [undefined, undefined];
+        await other?.close();
+        [cloud, plugin, other] = [undefined, undefined, undefined];
     });
 
     for (const form of ["plain resources", "a component"] as const) {
@@ -259,6 +261,102 @@ describeEngine("a Kubernetes provider with a volume claim", (startScene) => {
             assert.deepEqual(votersOf(scene), [C2, C4]);
         });
     }
+
+    const component: Program = { form: "a component", identifier: "none", hosts: { a: C1 } };
+
+    scenario("survives the revert of a commit that added the identifier and replaced a controller", false, async () => {
+        const scene = await start({ ...component, identifier: "advised", hosts: { a: C1, b: C2, c: C3 } });
+        // The provider is declared in a component that is older than the request for the kubeconfig.
+        const reverted: PulumiFn = () => {
+            const parent = new pulumi.ComponentResource("test:index:Platform", "platform");
+            const { kubeconfig } = declareControllers(scene, { ...component, hosts: { a: C4, b: C2, c: C3 } });
+            const aliases = [{ parent: pulumi.rootStackResource }];
+            new Provider("kubernetes", "cluster", { kubeconfig }, { parent, aliases });
+            return Promise.resolve();
+        };
+        await assert.rejects(scene.engine.preview(reverted), REFUSAL);
+        await up(scene, { ...component, identifier: "advised", hosts: { a: C4, b: C2, c: C3 } });
+        assert.deepEqual(votersOf(scene), [C2, C3, C4]);
+    });
+
+    scenario("keeps its server if the stack's outputs are older, and the identifier is removed", false, async () => {
+        const listed: Program = { ...component, hosts: { a: C1, b: C2, c: C3 } };
+        const scene = await start({ ...listed, identifier: "advised" });
+        const reordered = programOf(scene, { ...listed, identifier: "advised", hosts: { b: C2, a: C1, c: C3 } });
+        const failing: PulumiFn = async () => {
+            await reordered();
+            while (!/kubernetes cluster updated/.test(scene.engine.output.join(""))) await sleep(10);
+            throw new Error("cancelled");
+        };
+        await assert.rejects(scene.engine.up(failing), /cancelled/);
+        await scene.engine.up(programOf(scene, listed));
+        assert.equal(await serverOf(scene), C2);
+    });
+
+    scenario("survives `--replace` of a node that is deleted first", false, async () => {
+        plugin = await KubernetesPlugin.start();
+        const { sim, engine } = await startScene(["w1"], { config: NODE_LOCAL, engine: { env: plugin.env } });
+        const connection = sim.connectionArgs("c1");
+        const program = (hasIdentifier: boolean): PulumiFn => {
+            return () => {
+                const args = { host: C2, connection, cluster: { controllers: [C1], connection } };
+                const { cluster } = new mke.MkeWorkerNode("w1", args, { deleteBeforeReplace: true });
+                const provider = new Provider("kubernetes", "cluster", {
+                    kubeconfig: mke.getKubeconfigOutput({ cluster }),
+                    clusterIdentifier: hasIdentifier ? mke.getClusterOutput({ cluster }).id : undefined,
+                });
+                new Claim("kubernetes:core/v1:PersistentVolumeClaim", "data", {}, { provider });
+                return Promise.resolve();
+            };
+        };
+        const replace = ["**WorkerNode::w1"];
+        await engine.up(program(false));
+        await assert.rejects(engine.up(program(false), { replace }), REFUSAL);
+        await engine.up(program(true), { target: ["**pulumi:providers:kubernetes::*"] });
+        assert.equal((await engine.up(program(true), { replace })).changes["replace"], 1);
+    });
+
+    it("does not block dropping a second cluster with its provider, or a default provider's controller @long", async () => {
+        plugin = await KubernetesPlugin.start();
+        const { sim, engine } = await startScene(["c2"], { config: NODE_LOCAL, engine: { env: plugin.env } });
+        other = await startSimulation({ speed: 30 });
+        other.addHost("other", { address: C4 });
+        other.bootstrapController("other", NODE_LOCAL);
+        const secondArgs = { connection: other.connectionArgs("other"), hosts: [C4], onDestroy: "reset" as const };
+        const connection = sim.connectionArgs("c1");
+        const program = (host: string, hasSecond: boolean): PulumiFn => {
+            return () => {
+                const { kubeconfig } = new mke.MkeControlPlane("first", { connection, hosts: { a: host } });
+                new Claim("kubernetes:core/v1:PersistentVolumeClaim", "data", {}, { version: "4.32.0" });
+                if (hasSecond) {
+                    const second = new mke.MkeControlPlane("second", secondArgs);
+                    new Provider("kubernetes", "second", { kubeconfig: second.kubeconfig });
+                }
+                return Promise.resolve({ kubeconfig });
+            };
+        };
+        await engine.up(program(C1, true));
+        await engine.configure({ "kubernetes:kubeconfig": String((await engine.outputs())["kubeconfig"]?.value) });
+        await engine.up(program(C1, true));
+        await engine.preview(program(C1, false));
+        await engine.preview(program(C2, true));
+    });
+
+    it("retries a query that the adoption of its controller depends on @long", async () => {
+        const { sim, engine } = await startScene([]);
+        const connection = { ...sim.connectionArgs("c1"), dialErrorLimit: 1 };
+        const cluster = { controllers: [C1], connection };
+        sim.getHost("c1").refusesSsh = true;
+        const run = engine.up(() => {
+            const labels = { cluster: mke.getClusterOutput({ cluster }).id };
+            new mke.MkeControllerNode("c1", { host: C1, connection, cluster, labels });
+            return Promise.resolve();
+        });
+        while (!engine.output.join("").includes("skipping controller")) await Promise.race([run, sleep(10)]);
+        sim.getHost("c1").refusesSsh = false;
+        await run;
+        assert.doesNotMatch(engine.output.join(""), /waiting for a controller to join/);
+    });
 
     it("has an identifier without dependencies, which a second cluster never gets", async () => {
         const scene = await startScene(["c2"], { isBlank: true, flapNewNodes: false });
