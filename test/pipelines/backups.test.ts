@@ -102,6 +102,11 @@ describe("the backups of an operation", () => {
         }
     });
 
+    it("do not hide a bug in the second one", async () => {
+        const { operation } = joining({ helper: { backUp: () => Promise.reject(new TypeError("a bug")) } });
+        await assert.rejects(backUpAfter(operation, "add"), TypeError);
+    });
+
     it("only warn when the second one fails", async () => {
         const warning = /^warning: the post-operation backup failed\n +.*the disk is full/;
         const join = joining({ helper: failing(1) });

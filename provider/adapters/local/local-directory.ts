@@ -39,7 +39,9 @@ export class LocalDirectory {
     }
 
     async requireSpace(bytes: number): Promise<void> {
-        const { bavail, bsize } = await statfs(this.path);
+        const { bavail, bsize } = await statfs(this.path).catch((error: unknown) => {
+            throw this.writeError(error);
+        });
         if (bavail * bsize >= bytes) return;
         throw this.writeError(new Error(`${toMiB(bavail * bsize)} MiB are free, ${toMiB(bytes)} are needed`));
     }

@@ -82,7 +82,7 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
     try {
         await takePostOperationBackup(operation, change);
     } catch (error) {
-        if (isFailure(error, "engine-gone")) throw error;
+        if (!isFailure(error) || isFailure(error, "engine-gone")) throw error;
         operation.log.warn(formatMessage({ what: "the post-operation backup failed", evidence: messageOf(error) }));
     }
 }, takePostOperationBackup.titles);

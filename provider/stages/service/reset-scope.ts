@@ -7,11 +7,11 @@ import type { DirsToEmpty } from "../../adapters/host";
 import type { ResetReport } from "../../adapters/host/reset-report";
 import { configPathOf } from "../../adapters/k0s/paths";
 import { controllerReferencesIn } from "../../adapters/k0s/file-references";
-import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { isFailure, RefusedError } from "../../basics/errors";
+import { recover, RefusedError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
+import { tryReadYaml } from "../../cluster/config-files";
 import { describeForeignContent } from "../../decide/host/directories";
 import { classifyFiles } from "../../decide/host/reset-files";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
@@ -33,14 +33,15 @@ const STAGE = "checking the directories";
  * created, and input files that k0s's flags or k0s.yaml refer to, are normally deleted.
  */
 export async function planResetScope(machine: HostContext, deadline: Deadline): Promise<DirsToEmpty> {
-    const { inputs, hostFacts, progress, kind, isLastController = false } = machine;
+    const { target, inputs, hostFacts, progress, kind, isLastController = false } = machine;
     const { dataDir, kubeletRootDir } = inputs;
     const { files = [], directories = [] } = getCreatedItems(machine) ?? {};
     const args = k0sUnitOf(hostFacts)?.args ?? inputs.installFlags;
     // The operation in progress, from the marker. A record that this operation has written is newer than the record in
     // `hostFacts`.
     const record = progress.marker.operation ?? ownershipMarkerOf(hostFacts)?.operation;
-    const config = kind === "worker" ? undefined : await readConfig(machine, configPathOf(args), deadline);
+    const config =
+        kind === "worker" ? undefined : await unlessUnreadable(tryReadYaml(target, configPathOf(args), deadline));
     return {
         dataDir,
         ...omitUndefined({ kubeletRootDir, criSocket: lastFlagValue(args, "--cri-socket") }),
@@ -71,36 +72,23 @@ async function listUndeclaredManifests(
         .filter((path) => !isRecordedAs(files, path, machine.hostFacts.files?.[path]?.sum));
 }
 
-/** Undefined if k0s.yaml is missing or damaged, which must not prevent the removal of a broken controller. */
-function readConfig({ target }: HostContext, path: string, deadline: Deadline): Promise<unknown> {
-    return unlessDamaged(async () => {
-        const content = await target.readFile(path, deadline);
-        return content && parseK0sYaml(content.toString("utf8"));
-    });
-}
-
 /** The files that k0s.yaml refers to. Undefined if that is not known. */
 async function readConfigReferences(
     { target, inputs, hostFacts }: HostContext,
     config: unknown,
     deadline: Deadline,
 ): Promise<FileReference[] | undefined> {
-    const direct = config === undefined ? undefined : await unlessDamaged(async () => controllerReferencesIn(config));
+    const direct = config === undefined ? undefined : controllerReferencesIn(config);
     // A referenced file can refer to further files, as a kubeconfig refers to a certificate. Look for those only if
     // the directories hold "foreign" files, which neither k0s nor pulumi-mke created.
     if (direct === undefined || describeForeignContent(hostFacts).length === 0) return direct;
-    const nested = await unlessDamaged(() => findFileReferences(target, config, inputs.dataDir, deadline));
+    const nested = await unlessUnreadable(findFileReferences(target, config, inputs.dataDir, deadline));
     return [...direct, ...(nested ?? [])];
 }
 
-/** Tolerates invalid YAML and failed commands, but not errors such as a lost connection or a timeout. */
-async function unlessDamaged<T>(read: () => Promise<T>): Promise<T | undefined> {
-    try {
-        return await read();
-    } catch (error) {
-        if (isFailure(error) && !isFailure(error, "command-failed")) throw error;
-        return undefined;
-    }
+/** A missing or damaged file must not prevent the removal of a broken controller. */
+function unlessUnreadable<T>(read: Promise<T>): Promise<T | undefined> {
+    return recover(read, ["command-failed"], () => undefined);
 }
 
 /** Refuses, before the operation changes anything, if the reset could not preserve the files that must be kept. */
