@@ -275,6 +275,22 @@ describeScenes("pulling images before a drain", __filename, [
         },
     },
     {
+        title: "waits for a registry that fails briefly just before the timeout",
+        start: { ...start, all: { drain: { timeout: 100 } } },
+        async play(scene) {
+            scene.apps.add(DB);
+            const w3 = scene.sim.getHost("w3");
+            const { clock } = scene.sim.world;
+            w3.pullSeconds = 90;
+            scene.once(isPullPodCreation, () => {
+                clock.after(85, () => w3.missingImages.add("db"));
+                clock.after(130, () => w3.missingImages.clear());
+            });
+            await scene.up(REPLACED);
+            assert.match(scene.log.join("\n"), /pulling images … done for 1 of 1 image after 1[3-9]\d\.\d s/);
+        },
+    },
+    {
         title: "pulls the images of the next pod, as admission completes it, and not those of the running pod",
         start,
         async play(scene) {
@@ -313,6 +329,7 @@ describeScenes("pulling images before a drain", __filename, [
             w3.pullSeconds = 200;
             scene.once(isPullPodCreation, () => scene.sim.world.clock.after(10, () => w3.powerOff()));
             assert.match(await scene.tryUp(REPLACED), /the new node w3 cannot do its work yet/);
+            assert.match(scene.log.join("\n"), /pulling images … done for 0 of 1 image after \d\d\.\d s/);
             assert.deepEqual([db.minServing, scene.sim.events.filter(isCordon)], [1, []]);
         },
     },
