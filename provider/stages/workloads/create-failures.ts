@@ -1,7 +1,7 @@
 import { responseOf } from "../../adapters/kube/errors";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
-import { reasonOf, recover } from "../../basics/errors";
+import { API_ERROR, reasonOf, recover } from "../../basics/errors";
 import { readyPods } from "../../decide/workloads/recovery";
 import type { ObservedWorkload } from "../../model/drains/workloads";
 import { STAGE, type Subject } from "./refuse-losses";
@@ -22,11 +22,7 @@ export async function withCreateFailures(
         throwIfCancelled(STAGE);
         if (deadline.expired) return "not tried within `timeouts.api`";
         const admitted = kube.podStarts.dryRunNextPod(ready[0]).then(() => undefined);
-        return recover(
-            admitted,
-            ["api-rejected", "api-broken"],
-            (error) => responseOf(error)?.reason ?? reasonOf(error),
-        );
+        return recover(admitted, API_ERROR, (error) => responseOf(error)?.reason ?? reasonOf(error));
     };
     const checked: ObservedWorkload[] = [];
     for (const workload of workloads) {

@@ -1,7 +1,7 @@
 /** Chooses the pods whose images are pulled before a drain, and the Node that pulls them. Nothing here writes. */
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import type { Deadline } from "../../basics/deadline";
-import { recover } from "../../basics/errors";
+import { API_ERROR, recover } from "../../basics/errors";
 import { selectsPod } from "../../decide/workloads/baseline";
 import { selectImagesToPull, selectLastReplicas } from "../../decide/workloads/pulls";
 import { claimsOf } from "../../decide/workloads/volumes";
@@ -44,7 +44,7 @@ export async function planPulls(operation: Operation, stage: string, deadline: D
         const candidates = moveTargetsOf(operation, pod, nodes) ?? successors;
         const node = await findFirst(candidates, async (one) => (await fits.findMisfit(pod, one)) === undefined);
         if (node === undefined) return "the pod fits no new Node";
-        const next = await recover(kube.podStarts.dryRunNextPod(pod), ["api-rejected", "api-broken"], () => undefined);
+        const next = await recover(kube.podStarts.dryRunNextPod(pod), API_ERROR, () => undefined);
         const spec = next ?? (await kube.podStarts.pullSpecOf(pod));
         if (spec === undefined) return "the pod is gone";
         const images = selectImagesToPull(spec.images, await kube.podStarts.imagesOn(node.name));

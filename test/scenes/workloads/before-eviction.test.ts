@@ -249,4 +249,16 @@ describeScenes("the checks before an eviction", __filename, [
             assert.ok(scene.warnings.includes(`may be unable to create another (dry run: ${message})`));
         },
     })),
+    {
+        title: "@long only warn if the dry run of the next pod keeps timing out",
+        start: ONE,
+        async play(scene) {
+            scene.apps.add({ name: "web", on: ["w1"] });
+            scene.apps.admitPod = ({ metadata }) => {
+                if (metadata.ownerReferences) throw new StatusError(504, "Timeout", "request did not complete");
+            };
+            await scene.up(REPLACE_ONE);
+            assert.match(scene.warnings, /may be unable to create another \(dry run: request did not complete\)/);
+        },
+    },
 ]);
