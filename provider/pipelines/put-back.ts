@@ -8,7 +8,7 @@ import { bestEffort } from "../basics/best-effort";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
 import { type Effect, isFailure, type MkeError, reasonOf } from "../basics/errors";
 import { describeAttachmentError, isControllerOf, selectFailedAttachments } from "../decide/workloads/attached-volumes";
-import { selectCandidates, servingPods } from "../decide/workloads/put-back";
+import { MOUNT_ATTEMPT_MS, selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
 import { isStillAwaited } from "../decide/workloads/rules";
 import { withSteeringTaint } from "../effects/steering-taint";
@@ -86,6 +86,7 @@ const findStuckWorkloads = stage(
         const successorNames = successors.map(({ name }) => name);
         const otherNames = nodes.map(({ name }) => name).filter((name) => name !== nodeName);
         const fits = new FitReader(kube, nodes);
+        const slowMountMs = operation.hasExplicitDrainTimeout ? MOUNT_ATTEMPT_MS : undefined;
         const awaited = record.workloads.filter((workload) => isStillAwaited(inputs.drain, workload));
         const workloads = await new WorkloadReader(kube.workloads).observe(awaited);
         // Without this evidence, the other pods are still put back.
@@ -101,7 +102,8 @@ const findStuckWorkloads = stage(
                 stuck.unshift({ workload, pods: moved, problem, misfit, isOnSuccessor: true });
                 continue;
             }
-            const all = await readStartFailures(kube, selectCandidates(workload, record, otherNames, kube.now()));
+            const down = selectCandidates(workload, record, otherNames, kube.now());
+            const all = await readStartFailures(kube, down, slowMountMs);
             const onSuccessors = all.filter(({ pod }) => successorNames.includes(pod.nodeName ?? ""));
             const isOnSuccessor = onSuccessors.length > 0;
             const failures = isOnSuccessor ? onSuccessors : all;
@@ -126,9 +128,8 @@ async function readFailedAttachments(
     workloads: readonly ObservedWorkload[],
 ): Promise<VolumeAttachment[]> {
     const failed = (await kube.storage.attachments()).filter(({ error }) => error);
-    return failed.length === 0
-        ? []
-        : selectFailedAttachments(failed, await kube.storage.volumes(), { nodeName, workloads });
+    if (failed.length === 0) return [];
+    return selectFailedAttachments(failed, await kube.storage.volumes(), { nodeName, workloads });
 }
 
 const putBack = loggedStage(

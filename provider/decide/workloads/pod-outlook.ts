@@ -9,7 +9,7 @@ import {
 } from "../../model/drains/workloads";
 
 const MINUTE_MS = 60_000;
-const MAX_START_MS = 15 * MINUTE_MS;
+export const MAX_START_MS = 15 * MINUTE_MS;
 /** After a run of this length, the kubelet forgets a container's earlier crashes. */
 const STABLE_RUN_MS = 10 * MINUTE_MS;
 const BRIEF_RUN_MS = 10_000;

@@ -1,17 +1,21 @@
 /** Which pods get another Node after a failed replacement: the old one, or that of a corrected program. */
 import type { PodEvent, WaitingContainer } from "../../model/drains/pod-start";
 import { type DrainRecord, type ObservedWorkload, workloadName, type WorkloadPod } from "../../model/drains/workloads";
-import { discountCrashLoops, keepsExiting, startTimeLeft } from "./pod-outlook";
+import { discountCrashLoops, keepsExiting, MAX_START_MS } from "./pod-outlook";
 import { describeFault, findMountError, hasProgressed, hasPullError, isCsiTimeout, isUndecided } from "./pod-start";
 import { applyMinReadyTime, readyPods } from "./recovery";
 import { claimsOf } from "./volumes";
 
+/** The kubelet's limit for one CSI call. It replaces `MAX_START_MS` once the program's own `drain.timeout` has passed. */
+export const MOUNT_ATTEMPT_MS = 2 * 60_000;
 /** The API server's default. For an older pod, the lack of events proves nothing. */
 const EVENT_TTL_MS = 3_600_000;
 
 export interface StartReport {
     readonly waiting: readonly WaitingContainer[];
     readonly events: readonly PodEvent[];
+    /** For how long a mount without an error is only slow. */
+    readonly slowMountMs?: number | undefined;
 }
 
 /** The pods that are Ready, and not just between two crashes. */
@@ -52,17 +56,18 @@ export function selectStranded(
 }
 
 /** Why the pod does not start on its Node. Undefined while it is mounting, pulling, initialising or running. Not redacted. */
-export function findStartFailure(pod: WorkloadPod, { waiting, events }: StartReport, now: number): string | undefined {
+export function findStartFailure(pod: WorkloadPod, report: StartReport, now: number): string | undefined {
+    const { waiting, events, slowMountMs = MAX_START_MS } = report;
     const pullError = waiting.find(hasPullError);
     if (pullError !== undefined) return describeFault(pullError);
     if (keepsExiting(pod, now) || waiting.some(({ reason }) => reason === "CrashLoopBackOff"))
         return (pod.isFailing ? pod.problem : undefined) ?? "it keeps exiting";
     if (pod.hasStarted || !waiting.every(isUndecided)) return undefined;
     const mountError = findMountError(events);
-    // A slow mount looks like one that hangs, and would start over on another Node.
-    if ((mountError === undefined || isCsiTimeout(mountError)) && startTimeLeft(pod, now) > 0) return undefined;
-    if (mountError !== undefined) return describeFault(mountError);
     const age = now - (pod.acceptedAt ?? pod.createdAt);
+    // A slow mount looks like one that hangs, and would start over on another Node.
+    if ((mountError === undefined || isCsiTimeout(mountError)) && age < slowMountMs) return undefined;
+    if (mountError !== undefined) return describeFault(mountError);
     const isSilent = pod.claims.length > 0 && !hasProgressed(events) && age < EVENT_TTL_MS;
     return isSilent ? "the kubelet has not mounted its volumes" : undefined;
 }

@@ -9,12 +9,16 @@ export interface StartFailure {
 }
 
 /** The pods that cannot pull an image, cannot mount a volume, or keep exiting. */
-export async function readStartFailures(kube: Kube, pods: readonly WorkloadPod[]): Promise<StartFailure[]> {
+export async function readStartFailures(
+    kube: Kube,
+    pods: readonly WorkloadPod[],
+    slowMountMs?: number,
+): Promise<StartFailure[]> {
     const failures: StartFailure[] = [];
     for (const pod of pods) {
         const waiting = await kube.podStarts.waitingContainersOf(pod);
         const events = pod.hasStarted ? [] : await kube.podStarts.eventsOf(pod);
-        const cause = waiting && findStartFailure(pod, { waiting, events }, kube.now());
+        const cause = waiting && findStartFailure(pod, { waiting, events, slowMountMs }, kube.now());
         if (cause !== undefined) failures.push({ pod, cause });
     }
     return failures;

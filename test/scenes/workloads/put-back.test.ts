@@ -70,6 +70,15 @@ describeScenes("putting pods back after a failed replacement", __filename, [
         },
     },
     {
+        title: "returns a pod whose mount has only timed out, once the program's own timeout has passed",
+        start: { ...start, all: { drain: { timeout: 150 } } },
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.sim.getHost("w3").mountError = "rpc error: code = DeadlineExceeded";
+            assert.match(await scene.tryUp(REPLACED), /DeadlineExceeded\)\. It was put back, and serves again on w1/);
+        },
+    },
+    {
         title: "finishes in one run on a corrected machine",
         start: QUICK,
         async play(scene) {
