@@ -82,7 +82,7 @@ describe("the backups of an operation", () => {
         const world = leaving({ inputs: { backup: { skip: true, unencrypted: false } } });
         await removeC3(world);
         assert.deepEqual(backups(world), []);
-        assert.ok(!stagesOf(world).some((stage) => stage.includes("backup")));
+        assert.ok(!stagesOf(world).some((stage) => stage.includes("operation backup")));
     });
 
     const WRITING =

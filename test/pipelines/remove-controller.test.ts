@@ -58,6 +58,7 @@ describe("removing a controller", () => {
             "deleting the Node",
             "deleting the ControlNode",
             "deleting the controller's lease",
+            "moving backups",
             "resetting",
             "cleaning folders",
             "verifying etcd",
