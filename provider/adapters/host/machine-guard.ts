@@ -85,7 +85,8 @@ export function otherMachineError(stage: string, host: string, actual: string, e
     return new OtherMachineError({
         stage,
         host,
-        what: `a different machine is at this address: ${actual}; this operation was planned for ${expected}`,
+        what: `a different machine is at this address: ${actual}`,
+        evidence: `this operation was planned for ${expected}`,
         advice: adviceText([
             "That machine was not changed.",
             "Either the address was reassigned during the operation (DNS, elastic IP or DHCP), or another " +

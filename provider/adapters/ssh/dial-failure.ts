@@ -133,16 +133,23 @@ export class DialFailureDiagnoser {
     /** The host has responded, and has rejected every credential. */
     rejectedLoginError({
         advice,
+        evidence,
         ...details
     }: Pick<ErrorDetails, "evidence" | "cause"> & { readonly advice: string }): ConnectionError {
         const { unansweredPrompt } = this.prompts;
         const promptNote =
             unansweredPrompt === undefined
-                ? ""
-                : `; the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
+                ? undefined
+                : `the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
         const error = this.connectionError(
-            `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})${promptNote}`,
-            { ...details, advice: adviceText([advice, ROTATED_KEY_ADVICE]), kind: "no-access", isLoginRejected: true },
+            `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})`,
+            {
+                ...details,
+                evidence: [promptNote, evidence],
+                advice: adviceText([advice, ROTATED_KEY_ADVICE]),
+                kind: "no-access",
+                isLoginRejected: true,
+            },
         );
         return this.mayKeyBePending ? new LateKeyError(error.details) : error;
     }

@@ -29,12 +29,12 @@ export interface UndeclaredJoins {
 }
 
 const TARGETED = {
-    what: "this run is limited to some resources",
+    what: "This run is limited to some resources.",
     advice: "Run `pulumi up` without `--target` or `--exclude`, which removes it.",
 };
 
 const PROGRAM_FAILED = {
-    what: "the program has failed, perhaps before it could declare the node",
+    what: "The program has failed, perhaps before it could declare the node.",
     advice: "Correct the program, then run again.",
 };
 
@@ -68,8 +68,8 @@ export function blocksControllerChanges({ kind, isInCluster, obstacle }: Unstore
 export function refuseOverObstacle(join: UnstoredJoin): Refusal {
     const { what = "", advice = "" } = join.obstacle ?? {};
     const refusal = refuse(
-        `${describeNode(join)}, which has no resource, cannot be removed: ${what}`,
-        [describeInterruption(join)],
+        `${describeNode(join)}, which has no resource, cannot be removed`,
+        [what, describeInterruption(join)],
         ABANDONED_TOPIC,
     );
     return { ...refusal, advice: `${advice}\n${redeclareAdvice(join)}`.trim() };

@@ -57,6 +57,7 @@ export interface UnstoredJoin extends RunningNode {
 }
 
 interface Obstacle {
+    /** A sentence, for the evidence of the refusal. */
     readonly what: string;
     readonly advice: string;
 }
@@ -75,7 +76,7 @@ export function findUnstoredJoins(
 ): UnstoredJoin[] {
     const ownNodes = listRunningNodes(running).filter(({ owner }) => areInSameStack(owner, stackOwner));
     if ("unreadable" in stored) {
-        const what = `the stack's state, which would show whether Pulumi knows it, cannot be read: ${stored.unreadable}`;
+        const what = `The stack's state, which would show whether Pulumi knows the node, cannot be read: ${stored.unreadable}`;
         const obstacle = { what, advice: "Make `pulumi stack export` work in this directory, then run again." };
         return ownNodes
             .filter(({ record }) => record !== undefined && record.storedToken === undefined)
@@ -162,11 +163,11 @@ function judgeProof(
     return isInCluster ? { what: WITHOUT_PENDING_CREATE, advice } : "none";
 }
 
-const PROTECTED = { what: "it was created with `protect`", advice: "" };
+const PROTECTED = { what: "It was created with `protect`.", advice: "" };
 const WITHOUT_PENDING_CREATE =
-    "without its pending create, the state does not show whether the node was released, or had `protect` or `retainOnDelete`";
+    "Without its pending create, the state does not show whether the node was released, or had `protect` or `retainOnDelete`.";
 const WITHOUT_TOKEN = {
-    what: "a pending create of release 0.11.0 or older does not show whether the node was stored later",
+    what: "A pending create of release 0.11.0 or older does not show whether the node was stored later.",
     advice: "If you have released the node from the state, run `pulumi refresh --clear-pending-creates`.",
 };
 

@@ -59,13 +59,13 @@ export function refuseUnpermittedEnd(
             ? ['`onLastController: "reset"` on every plain controller, without a `cluster.minControllers`']
             : []),
     ];
-    const what = `this run would remove every controller, which destroys the cluster, and ${obstacle}`;
+    const what = "this run would remove every controller, which destroys the cluster";
     const advice = adviceText([
         command.name === "destroy" ? undefined : "Put the nodes back into the program.",
         `To destroy the cluster and all its data, set ${permissions.join(", and ")}. Store that with \`pulumi up\`, then run again.`,
         STOP_MANAGING_ADVICE,
     ]);
-    return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
+    return { ...refuse(what, [obstacle], "still-declared"), advice, failsWithoutWaiting: true };
 }
 
 /** The last controller's delete is also refused while a Node remains. The stack's own workers may leave all the same. */

@@ -312,11 +312,12 @@ export function refuseEndBesideForeignNodes(
     const foreignNames = candidates.map(({ name }) => name).filter((name) => !ownNames.has(name));
     if (foreignNames.length === 0) return undefined;
     const refusal = refuseDelete(
-        `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,
+        "this run is removing the control plane, but its last controller could not be removed",
         adviceText([
             "Remove those nodes first, for example by destroying their stack.",
             "To keep the cluster and remove only some controllers, target one per run.",
         ]),
+        [`Nodes that this stack does not own remain: ${shortList(foreignNames)}`],
     );
     return allowForTerminations(refusal, foreignNames, cluster);
 }
@@ -336,9 +337,9 @@ function quoteResourceName({ owner }: FailedOperation): string {
     return JSON.stringify(parseOwner(owner).name);
 }
 
-function refuseDelete(what: string, advice: string): Refusal {
+function refuseDelete(what: string, advice: string, evidence: readonly string[] = []): Refusal {
     // "still-declared" names a runbook section.
-    return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
+    return { ...refuse(what, evidence, "still-declared"), advice, failsWithoutWaiting: true };
 }
 
 /** By default, replacements take one healthy controller out at a time (safety.md 32). */

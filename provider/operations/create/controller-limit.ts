@@ -35,7 +35,8 @@ export async function warnIfOverMaxControllers(
     if (peakControllerCount <= maxControllers) return;
     session.log.warn(
         formatMessage({
-            what: `if all new hosts join in this run, there would be ${peakControllerCount} controllers, and the join that exceeds cluster.maxControllers (${maxControllers}) is refused`,
+            what: `if all new hosts join in this run, there would be ${peakControllerCount} controllers`,
+            evidence: `The join that exceeds cluster.maxControllers (${maxControllers}) is refused.`,
             advice: [
                 `New controllers join before old ones leave, so set \`cluster.maxControllers\` to ${peakControllerCount}.`,
                 "Or replace fewer hosts per run, for example with `--target`.",

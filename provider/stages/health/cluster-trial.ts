@@ -146,7 +146,12 @@ export const beginClusterTrial = stage(
                     }),
                 );
             if (unchecked.length > 0)
-                log.warn(`not checked after the change, because it already fails: ${describe(operation, unchecked)}`);
+                log.warn(
+                    formatMessage({
+                        what: "what already fails is not checked after the change",
+                        evidence: describe(operation, unchecked),
+                    }),
+                );
         }
         return stageValue<ClusterTrial | undefined>({
             ...scope,

@@ -51,7 +51,8 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
     throw new RefusedError({
         stage: CORDON_STAGE,
         host: inputs.host,
-        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${plannedMachineId}`,
+        what: `Node ${nodeName} now belongs to machine ${machineId}`,
+        evidence: `this operation was planned for machine ${plannedMachineId}`,
         advice: "The Node was not changed. Run again to plan from the current state.",
         topic: "other-machine",
     });

@@ -148,7 +148,7 @@ describe("the guard of an operation", () => {
             guard.throwOnMismatch({ exitCode: 86, stdout: Buffer.from(line), stderr: "" }, "stopping k0s", "10.0.0.1");
         assert.throws(
             found("another-machine\tm2\t\n"),
-            /^OtherMachineError: stopping k0s on 10\.0\.0\.1: a different machine is at this address: machine m2; this operation was planned for machine m1\nThat machine was not changed\.\n[^]*#other-machine$/,
+            /^OtherMachineError: stopping k0s on 10\.0\.0\.1: a different machine is at this address: machine m2\n {2}this operation was planned for machine m1\nThat machine was not changed\.\n[^]*#other-machine$/,
         );
         assert.throws(
             found("another-machine\tm1\tt2\n"),

@@ -3,7 +3,7 @@ import { MkeControllerNode, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import type { SceneProgram } from "../../world/engine/scene-program";
 
-const REFUSED = /would remove every controller, which destroys the cluster, and nothing permits that/;
+const REFUSED = /would remove every controller, which destroys the cluster\n {2}nothing permits that/;
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" } as const;
 const PLAIN = { ...COMPONENTS, plain: true } as const;
 const SMALL = { cp: "c1", pools: { pool: "w1 w2" } } as const;
@@ -68,7 +68,7 @@ describeScenes("a run that would end the cluster without permission", __filename
         start: { ...PLAIN, plane: { ...MAY_BE_LAST, cluster: { minControllers: 2 } } },
         async play(scene) {
             for (const options of [{}, { parallel: 1 }, { failsExport: true } as const])
-                assert.match(await scene.destroy(options), /and `cluster.minControllers` forbids that[^]*without a/);
+                assert.match(await scene.destroy(options), /\n {2}`cluster.minControllers` forbids that[^]*without a/);
             assert.deepEqual(scene.erased, []);
             await scene.up({ plane: { cluster: {} } });
             assert.deepEqual([await scene.destroy(), scene.erased.length], ["", 5]);

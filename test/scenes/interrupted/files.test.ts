@@ -110,7 +110,10 @@ describe("files of the program", function () {
         world = await TestCluster.start(["w1"]);
         const { id, outs } = await world.create("w1", { files: { [KEY]: { content: "one" } } });
         assert.equal(onHost(KEY), undefined);
-        assert.deepEqual((await world.refresh("w1", { id, outs }))["drift"], []);
+        assert.deepEqual((await world.refresh("w1", { id, outs }))["drift"], [
+            `not repaired by up: the node was adopted as it was, and keeps its own values instead of the program's: ${KEY}. ` +
+                "To apply a file, write the program's content to that path on the host. To keep it, put the host's content into the program.",
+        ]);
         const changed = { files: { [KEY]: { content: "two" } } };
         const lines = await captureLog(() => world.update("w1", id, outs, changed));
         assert.equal(onHost(KEY), "two");

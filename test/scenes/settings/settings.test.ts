@@ -342,7 +342,7 @@ describeScenes("changed k0s settings", __filename, [
             await scene.refresh();
             assert.match(scene.warnings, /does not resolve/);
             await scene.up(withSpec(withCharts(helmChart("ingress"))));
-            assert.match(scene.warnings, /already fails:\s+the cluster.s DNS/);
+            assert.match(scene.warnings, /what already fails is not checked .*\n {2}the cluster.s DNS/);
         },
     },
     {
