@@ -41,6 +41,7 @@ const OTHER: Readonly<Record<string, RawObject>> = {
     environment: { environment: { HTTP_PROXY: "http://proxy" } },
     files: { files: { "/etc/app": { content: "a" } } },
     labels: { labels: { zone: "a" } },
+    annotations: { annotations: { team: "a" } },
     taints: { taints: ["a:NoSchedule"] },
     startupTaints: { startupTaints: ["b:NoSchedule"] },
     upgrade: { upgrade: "never" },

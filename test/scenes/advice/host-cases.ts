@@ -97,7 +97,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         running: ["w1"],
         async play(operator) {
             await refuseRenamed(operator);
-            operator.declare("w1", { [operator.quote(/change `(\w+)`/)]: [1] });
+            await replaceAsAdvised(operator);
         },
     },
     {
@@ -110,7 +110,8 @@ export const HOST_CASES: readonly AdviceCase[] = [
             const installFlags = ["--debug"];
             operator.declare("w1", { installFlags });
             await operator.expectRefusal();
-            operator.declare("w1", { installFlags, [operator.quote(/change `(\w+)`/)]: [1] });
+            await replaceAsAdvised(operator);
+            operator.declare("w1", { installFlags });
         },
     },
     {
@@ -162,4 +163,12 @@ async function refuseRenamed(operator: Operator): Promise<void> {
     host.hostName = "renamed";
     host.killK0s();
     await operator.expectRefusal();
+}
+
+/** w1 has no `triggers`, so it first gets only those. The next `up` replaces it. */
+async function replaceAsAdvised(operator: Operator): Promise<void> {
+    operator.program.set("w1", { [operator.quote(/no `(\w+)`, first add only those/)]: [0] });
+    await operator.refresh();
+    await operator.up();
+    operator.declare("w1", { [operator.quote(/change `(\w+)`/)]: [1] });
 }
