@@ -2,7 +2,7 @@
  * Pulumi removes a node ahead of its machine only if the node's stored `host` or `triggers` comes from that machine. With
  * a literal `host` and `dependsOn`, a new image would terminate every machine while it is a member (safety.md 32).
  */
-import { ownsAddress } from "../decide/identity/machine-resource";
+import { ownsAddress } from "../decide/inventory/machine-resource";
 import { haveCommonAddress } from "../model/addresses";
 import { needsRebuild } from "../model/drift";
 import { previewsLive } from "../model/program/preview-mode";

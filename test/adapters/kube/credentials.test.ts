@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseAdminConf, readKubeCredentials } from "../../../provider/adapters/kube/credentials";
 import { Deadline } from "../../../provider/basics/deadline";
-import { ConnectionError, isFailure } from "../../../provider/basics/errors";
+import { type ConnectionError, isFailure } from "../../../provider/basics/errors";
 import { loopbackHost } from "../../world/support/loopback-host";
 
 const encode = (text: string): string => Buffer.from(text).toString("base64");

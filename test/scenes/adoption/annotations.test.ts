@@ -92,7 +92,8 @@ describeScenes("a Node's annotations", __filename, [
             const changed = { labels: { "example.com/edge": "no" }, annotations: { "kube-router.io/peer.asns": "1" } };
             for (const inputs of [pasted(scene.warnings), changed]) {
                 await scene.up(worker("w1", inputs));
-                assert.deepEqual(metadataOf(scene, "w1"), { ...PEERING, ...inputs.labels, ...inputs.annotations });
+                const { labels, annotations } = inputs as typeof changed;
+                assert.deepEqual(metadataOf(scene, "w1"), { ...PEERING, ...labels, ...annotations });
                 await scene.up(worker("w1"));
                 assert.deepEqual(metadataOf(scene, "w1"), { ...PEERING, ...EDGE });
                 assert.equal(await scene.refresh({ expectNoChanges: true }), "");

@@ -103,8 +103,8 @@ describeOnOwnLab("a cluster under default settings", { controllers: [c1, c2, c3]
         assert.equal((await run("up", { controllers, workers: [w2], workerInputs })).status, 0);
 
         await assertCluster({ controllers, workers: [w2], blank: [w1] });
-        const annotations = JSON.parse(await jsonPath(c1, "node w2", "{.metadata.annotations}"));
-        assert.equal(annotations[PEER], "64601");
+        const annotations = await jsonPath(c1, "node w2", "{.metadata.annotations}");
+        assert.equal((JSON.parse(annotations) as Record<string, string>)[PEER], "64601");
     });
 
     it("moves the backups off a controller that it erases", async function () {

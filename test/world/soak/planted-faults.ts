@@ -241,9 +241,9 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "unmanaged labels are removed",
         patches: [
             replace(
-                "stages/node/mark-node",
-                /const managedKeys = .*;/,
-                "const managedKeys = Object.keys(node?.labels ?? {});",
+                "decide/host/node-metadata",
+                "[...managedKeysOf(node, input),",
+                '[...(input === "labels" ? Object.keys(node?.labels ?? {}) : managedKeysOf(node, input)),',
             ),
         ],
         focus: { ...WITH_WORKERS, change: "mark", faults: /labelled/ },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { ownsAddress } from "../../../provider/decide/identity/machine-resource";
+import { ownsAddress } from "../../../provider/decide/inventory/machine-resource";
 import { parseStackExport } from "../../../provider/model/program/stack-state";
 
 const IP = "10.0.1.11";
