@@ -45,6 +45,11 @@ export class SshHostAssets implements HostAssets {
         return splitOutputLines(output);
     }
 
+    async listTrees(directory: string, pattern: string, deadline: Deadline): Promise<readonly string[]> {
+        const values = { DIRECTORY: directory, TREES: pattern };
+        return splitOutputLines(await this.run("list-files", values, `listing ${directory}`, deadline));
+    }
+
     /** `bundles` are the paths of image archives, which k0s imports into containerd. */
     async listImages(k0sPath: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages> {
         const values = { K0S: k0sPath, FILES: this.toScriptList(bundles) };

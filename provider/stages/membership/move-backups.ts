@@ -1,6 +1,7 @@
 /**
  * A backup on a controller is unencrypted, and holds the CA key and every Secret. So before a controller is erased, its
- * backups move to another one (safety.md 23). Whatever cannot be moved stays, and causes a warning.
+ * backups move to another one (safety.md 23), as do the etcd data and keys that a restore has preserved (safety.md 33).
+ * Whatever cannot be moved stays, and causes a warning.
  */
 import { posix } from "node:path";
 import type { Host } from "../../adapters/host";
@@ -12,6 +13,7 @@ import { formatMessage } from "../../basics/message";
 import { retryingTransfer } from "../../basics/retry";
 import { formatCount, formatMiB, shortList } from "../../basics/text";
 import { hasRoomForBackup, listBackupHeirs } from "../../decide/backups/backup-heirs";
+import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 import { BACKUP_DIRECTORY } from "./backup-archive";
@@ -20,6 +22,9 @@ import { BACKUP_DIRECTORY } from "./backup-archive";
 const ARCHIVE = /^\d{8}T\d{6}Z-[^/]+-(before|after)-[a-z]+\.tar\.gz$/;
 const BUNDLE = /^bundles\/[0-9a-f]{64}\.tar$/;
 const LEFTOVER = /^\.(unfinished|outgoing|pulumi-mke-upload)-/;
+/** The name that fence.sh gives its directory. */
+const FENCED = "????????T??????Z-etcd-??????";
+const ROOT = posix.dirname(BACKUP_DIRECTORY);
 
 export const moveBackups = stage(
     "moving backups",
@@ -30,10 +35,10 @@ export const moveBackups = stage(
         const onFailure = (error: MkeError): void => void reasons.add(reasonOf(error));
         const kept = await bestEffort(moveAll(operation, reasons, deadline), onFailure);
         if (kept?.length === 0) return;
-        const names = kept?.map((path) => posix.relative(BACKUP_DIRECTORY, path)) ?? [];
+        const names = kept?.map((path) => posix.relative(ROOT, path)) ?? [];
         log.warn(
             formatMessage({
-                what: `backups with the cluster's keys stay in ${target.address}:${BACKUP_DIRECTORY}`,
+                what: `backups with the cluster's keys stay in ${target.address}:${ROOT}`,
                 evidence: [...(names.length > 0 ? [`not moved: ${shortList(names)}`] : []), ...reasons],
                 advice: "Copy those that you need, and delete the directory before you hand the machine over.",
             }),
@@ -48,10 +53,12 @@ async function moveAll(operation: HostOperation, reasons: Set<string>, deadline:
     const select = (name: RegExp): string[] =>
         paths.filter((path) => name.test(posix.relative(BACKUP_DIRECTORY, path)));
     if (select(LEFTOVER).length > 0) await target.removeFiles(select(LEFTOVER), deadline);
-    // The archives come first, because they hold the keys, and the far larger bundles may not fit.
-    const remaining = new Set([...select(ARCHIVE), ...select(BUNDLE)]);
-    if (remaining.size === 0) return [];
-    const files = await target.assets.statFiles([...remaining], deadline);
+    const fenced = await target.assets.listTrees(PRESERVE_DIRECTORY, FENCED, deadline);
+    // The bundles come last, because they hold no keys, and are far larger.
+    const allPaths = [...select(ARCHIVE), ...fenced, ...select(BUNDLE)];
+    if (allPaths.length === 0) return [];
+    const files = await target.assets.statFiles(allPaths, deadline);
+    const remaining = new Set(allPaths.map(backupOf));
     const heirs = listBackupHeirs({ ...operation, owner: operation.inputs.owner, departures: operation.departures() });
     if (heirs.length === 0) reasons.add("no other controller is healthy");
     for (const member of heirs) {
@@ -62,22 +69,47 @@ async function moveAll(operation: HostOperation, reasons: Set<string>, deadline:
             continue;
         }
         const countBefore = remaining.size;
-        for (const file of files.filter(({ path }) => remaining.has(path))) {
-            const obstacle = await moveFile(file, target, heir, deadline).catch((error: unknown) => {
+        for (const backup of remaining) {
+            const parts = files.filter(({ path }) => backupOf(path) === backup);
+            const obstacle = await moveFiles(parts, target, heir, deadline).catch((error: unknown) => {
                 if (!isFailure(error)) throw error;
                 return reasonOf(error);
             });
-            if (obstacle === undefined) remaining.delete(file.path);
+            if (obstacle === undefined) remaining.delete(backup);
             else reasons.add(obstacle);
         }
         const count = countBefore - remaining.size;
-        if (count > 0) log.line(`moved ${formatCount(count, "backup file")} to ${heir.address}:${BACKUP_DIRECTORY}`);
+        if (count > 0) log.line(`moved ${formatCount(count, "backup file")} to ${heir.address}:${ROOT}`);
     }
     return [...remaining];
 }
 
-/** Returns the reason if the file does not fit. An interrupted removal may have made the copy already. */
-async function moveFile(file: FileFacts, source: Host, heir: Host, deadline: Deadline): Promise<string | undefined> {
+/** The file itself, or the preserved directory that it belongs to, which must not be split between two hosts. */
+function backupOf(path: string): string {
+    const [name = ""] = posix.relative(PRESERVE_DIRECTORY, path).split("/");
+    return name === ".." ? path : posix.join(PRESERVE_DIRECTORY, name);
+}
+
+/** Deletes the originals once all are copied. Returns the reason if one does not fit. */
+async function moveFiles(
+    files: readonly FileFacts[],
+    source: Host,
+    heir: Host,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    for (const file of files) {
+        const obstacle = await copyFile(file, source, heir, deadline);
+        if (obstacle !== undefined) return obstacle;
+    }
+    await source.removeFiles(
+        files.map(({ path }) => path),
+        deadline,
+    );
+    return undefined;
+}
+
+/** An interrupted removal may have made the copy already. */
+async function copyFile(file: FileFacts, source: Host, heir: Host, deadline: Deadline): Promise<string | undefined> {
     const { path, sha256 = "", sizeAndMtime = "" } = file;
     const size = Number.parseInt(sizeAndMtime, 10);
     const copy = async (): Promise<void> => {
@@ -88,15 +120,15 @@ async function moveFile(file: FileFacts, source: Host, heir: Host, deadline: Dea
             .finally(() => content.destroy());
     };
     if ((await heir.sha256(path, deadline)) !== sha256) {
-        const directories = [posix.dirname(BACKUP_DIRECTORY), BACKUP_DIRECTORY, posix.dirname(path)];
+        const names = posix.relative(ROOT, path).split("/");
+        const directories = names.map((_, depth) => posix.join(ROOT, ...names.slice(0, depth)));
         await heir.assets.makeDirectories(
             directories.map((directory) => ({ path: directory, mode: 0o700 })),
             deadline,
         );
-        const disk = await heir.volumes.describe({ path: BACKUP_DIRECTORY, claimUid: "" }, deadline);
+        const disk = await heir.volumes.describe({ path: directories[1] ?? ROOT, claimUid: "" }, deadline);
         if (!hasRoomForBackup(disk, size)) return `${heir.address} has only ${formatMiB(disk.bytes.free)} free`;
         await retryingTransfer(deadline, copy);
     }
-    await source.removeFiles([path], deadline);
     return undefined;
 }

@@ -83,6 +83,15 @@ describe("files with owners over a real sshd", () => {
         assert.deepEqual(await assets.listFiles(join(directory, "none"), soon()), []);
     });
 
+    it("are listed at any depth below the matching directories, but not through a symlink", async () => {
+        for (const name of ["1-etcd/member/snap", "other"]) mkdirSync(join(directory, name), { recursive: true });
+        for (const name of ["1-etcd/member/snap/db", "other/key"]) writeFileSync(join(directory, name), "");
+        for (const name of ["1-etcd/pki", "2-etcd"]) symlinkSync(join(directory, "other"), join(directory, name));
+        assert.deepEqual(await assets.listTrees(directory, "?-etcd", soon()), [
+            join(directory, "1-etcd/member/snap/db"),
+        ]);
+    });
+
     it("get directories of their own mode, and leave those that exist as they are", async () => {
         const there = join(directory, "there");
         mkdirSync(there, { mode: 0o755 });

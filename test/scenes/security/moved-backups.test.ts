@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { sha256Hex } from "../../../provider/basics/hash";
+import { PRESERVE_DIRECTORY } from "../../../provider/model/machine/directory-entries";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
@@ -62,6 +63,23 @@ describeScenes("the backups of an erased controller", __filename, [
             assert.deepEqual(scene.erased, ["c3", "c2"]);
             assertHasPlanted(scene, "c2");
             assert.match(scene.warnings, /backups with the cluster's keys stay in [^]*cannot verify the file/);
+        },
+    },
+    {
+        title: "include the directory that a restore has preserved, which moves whole to one controller",
+        start: START,
+        async play(scene) {
+            const { sim } = scene;
+            const fenced = ["member/snap/db", "pki/ca.key"].map((file) => `20200101T000000Z-etcd-aB3dE5/${file}`);
+            const paths = [...fenced, "20200101T000000Z-aB3dE5/audit.log"].map(
+                (file) => `${PRESERVE_DIRECTORY}/${file}`,
+            );
+            for (const path of paths) sim.getHost("c3").files.write(path, "data", 0o600);
+            // The second file cannot be copied to c1.
+            sim.getHost("c1").files.write(paths[1] ?? "", "another", 0o600);
+            await scene.up({ cp: "c1 c2" });
+            const pathsOn = (name: string) => paths.filter((path) => sim.getHost(name).files.text(path) === "data");
+            assert.deepEqual([pathsOn("c2"), pathsOn("c3")], [paths.slice(0, 2), paths.slice(2)]);
         },
     },
     {

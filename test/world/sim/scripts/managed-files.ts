@@ -2,7 +2,7 @@
 import { loadCriPlugin } from "../k0s/containerd";
 import { sha256Hex } from "../model/checksum";
 import { parentOf } from "../model/file-system";
-import { pathsIn, removeUploads } from "./files";
+import { filesBelow, pathsIn, removeUploads } from "./files";
 import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 /** The content of a bundle that k0s cannot import. k0s imports every other bundle immediately. */
@@ -27,11 +27,18 @@ export const MANAGED_FILE_SCRIPTS = {
         return index >= 0 && files.exists(args.get("CONTAINERD")) ? [`rejected ${index + 1}`] : [];
     },
 
-    /** Lists the files in the directory and in its immediate subdirectories. */
-    "list-files": ({ files }, args) =>
-        pathsIn(files, args.get("DIRECTORY"))
+    /** Lists the files in the directory and in its immediate subdirectories. Of a pattern, only `?` is simulated. */
+    "list-files": ({ files }, args) => {
+        const paths = pathsIn(files, args.get("DIRECTORY"));
+        const name = args.all["TREES"]?.replaceAll("?", "[^/]");
+        if (name !== undefined)
+            return paths
+                .filter((path) => new RegExp(`/${name}$`).test(path))
+                .flatMap((path) => filesBelow(files, path));
+        return paths
             .flatMap((path) => (files.isDirectory(path) ? pathsIn(files, path) : [path]))
-            .filter((path) => files.isFile(path)),
+            .filter((path) => files.isFile(path));
+    },
 
     /**
      * Prints the modification time of each given bundle, and then one row per imported image. A simulated bundle holds

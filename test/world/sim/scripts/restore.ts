@@ -109,7 +109,8 @@ export const fence: ScriptHandler = ({ files, units }, args) => {
     units.remove("k0scontroller");
     const memberDir = `${args.get("DATA_DIR")}/etcd/member`;
     if (!files.exists(memberDir)) return "";
-    const destination = `${args.get("DIRECTORY")}/${files.list(args.get("DIRECTORY")).length}-etcd`;
+    const suffix = String(files.list(args.get("DIRECTORY")).length).padStart(6, "0");
+    const destination = `${args.get("DIRECTORY")}/20200101T000000Z-etcd-${suffix}`;
     for (const path of filesBelow(files, memberDir))
         files.rename(path, `${destination}/member${path.slice(memberDir.length)}`);
     files.removeTree(memberDir);
