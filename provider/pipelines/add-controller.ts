@@ -41,7 +41,8 @@ import { around, pipeline, StepResult, step } from "./pipeline";
 import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 import { registerLostNode } from "./register-again";
-import { waitForNodeAndProcesses } from "./restart";
+import { requirePodTraffic } from "../stages/health/cut-off-worker";
+import { waitForJoiningController } from "./restart";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
 /** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
@@ -145,8 +146,9 @@ const verifyVoterAndFinish = pipeline((_: HostOperation, memberId: bigint, upgra
 ]);
 
 const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
-    waitForNodeAndProcesses,
+    waitForJoiningController,
     upgrade && step(verifyVersion, upgrade),
+    requirePodTraffic,
     requireLockHeld,
     uncordonNode,
     step(verifyMembership, { added: memberId }),

@@ -8,7 +8,7 @@ import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
 import { runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { waitForNode } from "../stages/node/wait-for-node";
+import { waitForNode, waitForResumedNode } from "../stages/node/wait-for-node";
 import { findNodeMember } from "../stages/service/reconfigure-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
@@ -65,3 +65,6 @@ export const verifyAfterRestart = pipeline((operation: HostOperation) => {
 
 /** The last check after any start of k0s. A failing process is reported first, because it may be what the Node waits for. */
 export const waitForNodeAndProcesses = concurrently<HostOperation>(waitForProcesses, waitForNode);
+
+/** Like `waitForNodeAndProcesses`, if `requirePodTraffic` follows. */
+export const waitForJoiningController = concurrently<HostOperation>(waitForProcesses, waitForResumedNode);

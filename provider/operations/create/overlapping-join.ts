@@ -6,7 +6,7 @@
  * 3. c2 takes the lock again and completes its join.
  */
 import { NO_LOCK } from "../../lock/no-lock";
-import { waitForNodeAndProcesses } from "../../pipelines/restart";
+import { waitForJoiningController } from "../../pipelines/restart";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
 import { InitFailure } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
@@ -46,7 +46,7 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     };
     const completeJoin = async (): Promise<JoinResult> => {
         await withSession(resumedNode, ({ cluster }) =>
-            waitForNodeAndProcesses({ ...voterOperation, cluster, heldLock: NO_LOCK }),
+            waitForJoiningController({ ...voterOperation, cluster, heldLock: NO_LOCK }),
         );
         resumedNode.isStarting = false;
         const { isForDeadNode } = voterOperation;

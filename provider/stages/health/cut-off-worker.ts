@@ -4,6 +4,7 @@
  */
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { GLITCH_MS } from "../../decide/health/glitches";
+import { isWorker } from "../../decide/health/other-nodes";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { HEALTH_CHECK, type NodeHealth } from "../../model/checks/health";
 import type { NodeObject } from "../../model/cluster";
@@ -27,7 +28,7 @@ const CUT_OFF = "cut-off";
 const runningTests = new Map<string, Promise<NodeHealth>>();
 
 /**
- * Follows the wait for a joining worker's Node. Cordons a worker that is cut off, and waits for its traffic. The join
+ * Follows the wait for a joining Node, also a controller's. Cordons a worker that is cut off, and waits for its traffic. The join
  * lifts that cordon once this has passed, also in a later run.
  */
 export const requirePodTraffic = action(
@@ -80,7 +81,10 @@ function wasCutOff({ clusterFacts, nodeName }: HostOperation): boolean {
 
 /** Tests a few existing Nodes, and returns whether most of them pass. A single broken one then excuses nothing. */
 async function areOthersReachable(worker: HostOperation): Promise<boolean> {
-    const nodes = listEstablishedNodes(worker).slice(0, MAX_SOURCE_HOSTS);
+    const established = listEstablishedNodes(worker);
+    // A firewall may keep all controllers' pods from the workers on purpose, so a controller is compared with its like.
+    const peers = established.filter((node) => worker.kind === "worker" || !isWorker(node, worker.clusterFacts));
+    const nodes = (peers.length > 0 ? peers : established).slice(0, MAX_SOURCE_HOSTS);
     const results = await Promise.all(nodes.map((node) => testExistingNode(worker, node)));
     const count = (status: string): number =>
         results.filter((health) => health[HEALTH_CHECK.inbound]?.status === status).length;

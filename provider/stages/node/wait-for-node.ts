@@ -43,7 +43,7 @@ export const waitForNode = defineNodeWait({});
  */
 export const waitForJoiningNode = defineNodeWait({ isUninterruptible: true, isTrafficCheckedLater: true });
 
-/** For a worker whose join an earlier run began. */
+/** For a joining controller, and for a worker whose join an earlier run began. */
 export const waitForResumedNode = defineNodeWait({ isTrafficCheckedLater: true });
 
 interface RecheckOptions extends Pick<PodWaitOptions, "mayLoseDaemonSetPods"> {

@@ -9,6 +9,7 @@ const START: SceneStart = {
     pools: { pool: "w1 w2" },
     all: { timeouts: { ready: 120 } },
 };
+const WITH_KUBELETS: SceneStart = { ...START, cp: "c1 c2 c3", role: "controller+worker" };
 const ADD_W3 = { pools: { pool: "w1 w2 w3" } };
 const CUT_OFF = /its pods are cut off, although those of the existing nodes are not/;
 const WARNING = /its pods appear to be cut off/;
@@ -34,6 +35,38 @@ describeScenes("a new worker whose pods no other node reaches", __filename, [
             reconnect(scene, "w3");
             await scene.up(ADD_W3);
             assert.deepEqual(scene.usable, ["w1", "w2", "w3"]);
+        },
+    },
+    {
+        title: "fails as a `controller+worker` too, erases no predecessor, and joins once its network is fixed",
+        start: WITH_KUBELETS,
+        async play(scene) {
+            cutOff(scene, "c4");
+            assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), CUT_OFF);
+            assert.deepEqual([scene.usable, scene.erased], [["c1", "c2", "c3", "w1", "w2"], []]);
+            reconnect(scene, "c4");
+            await scene.up({ cp: "c1 c2 c4" });
+            assert.deepEqual(scene.usable, ["c1", "c2", "c4", "w1", "w2"]);
+        },
+    },
+    {
+        title: "is removed by a revert if it is one of two joining controllers @long",
+        start: { ...WITH_KUBELETS, cp: "c1" },
+        async play(scene) {
+            cutOff(scene, "c2");
+            assert.match(await scene.tryUp({ cp: "c1 c2 c3" }), CUT_OFF);
+            assert.doesNotMatch(scene.warnings, WARNING);
+            await scene.up({ cp: "c1" });
+            assert.deepEqual(scene.sim.memberNames(), ["c1"]);
+        },
+    },
+    {
+        title: "joins with a warning if it is a controller, and so are all others that are cut off @long",
+        start: { ...WITH_KUBELETS, cp: "c1" },
+        async play(scene) {
+            cutOff(scene, "c1 c2");
+            await scene.up({ cp: "c1 c2" });
+            assert.match(scene.warnings, WARNING);
         },
     },
     {
