@@ -55,6 +55,7 @@ describeScenes("a declared value that was never applied", __filename, [
             assert.deepEqual(storedDrift(scene), [`c1: ${sentence}`, `w1: ${sentence}`]);
             assert.equal(scene.warnings.split("which no node runs").length, 2);
             await scene.up({ all });
+            assert.doesNotMatch(scene.warnings, /not repaired by up/);
             await assertClean(scene);
         },
     })),

@@ -70,6 +70,15 @@ describeScenes("reused addresses", __filename, [
             assert.deepEqual(scene.sim.memberNames().sort(), ["c1", "c3", "w1"]);
         },
     },
+    {
+        title: "a new worker at a dead one's address joins, and its warning predicts a refusal only for the same machine",
+        start: { ...withWorker, cp: "c1" },
+        async play(scene: Scene) {
+            await reuseAddress(scene, "w1", "i1");
+            await scene.up({ pools: { pool: "- w1" } });
+            assert.match(scene.warnings, /is refused if it is still the same machine/);
+        },
+    },
     ...DEAD_CONTROLLERS.map(({ role, hostName, cp, isRecorded }) => ({
         title: `the hosts "${cp}" replace a dead ${role} whose address the instance ${hostName} has`,
         start: { ...start, role },
