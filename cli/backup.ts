@@ -2,6 +2,7 @@ import { InputError } from "../provider/basics/errors";
 import { omitUndefined } from "../provider/basics/omit-undefined";
 import { parseClusterQueryInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
+import { callerFor } from "../provider/inspect/inspection";
 import type { Command } from "./command";
 import { clusterQueryOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
@@ -34,12 +35,10 @@ export const backup: Command = (program, terminal, recordExit) =>
                     what: `requires either a passphrase in ${PASSPHRASE_ENV_VAR} or --unencrypted, but not both`,
                     advice: "A backup contains all private keys of the cluster. No host was contacted.",
                 });
-            const inputs = parseClusterQueryInputs({
-                ...clusterQueryOf(await loadNodes(file, terminal, flags)),
-                timeout: TIMEOUT_SECONDS,
-            });
+            const nodes = await loadNodes(file, terminal, flags);
+            const inputs = parseClusterQueryInputs({ ...clusterQueryOf(nodes), timeout: TIMEOUT_SECONDS });
             const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };
-            terminal.stdout.write(`${await backUpCluster(inputs, settings, { name: "backup" })}\n`);
+            terminal.stdout.write(`${await backUpCluster(inputs, settings, callerFor("backup", nodes))}\n`);
             return EXIT.success;
         }),
     );

@@ -2,6 +2,7 @@ import { isFailure, messageOf, REFUSAL } from "../provider/basics/errors";
 import { formatMiB, printable } from "../provider/basics/text";
 import { parseClusterQueryInputs } from "../provider/inspect";
 import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
+import { callerFor } from "../provider/inspect/inspection";
 import type { Command } from "./command";
 import { FILE_ARGUMENT, FILE_OPTIONS, pinnedClusterInputOf, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
@@ -22,11 +23,10 @@ export const defrag: Command = (program, terminal, recordExit) =>
                         "--timeout must be a whole number from 1 to 86400",
                 ),
         recordExit(async ({ file, timeout, ...flags }) => {
-            const inputs = parseClusterQueryInputs({
-                cluster: pinnedClusterInputOf(await loadNodes(file, terminal, flags)),
-            });
+            const nodes = await loadNodes(file, terminal, flags);
+            const inputs = parseClusterQueryInputs({ cluster: pinnedClusterInputOf(nodes) });
             try {
-                const report = await defragCluster(inputs, timeout, { name: "defrag" });
+                const report = await defragCluster(inputs, timeout, callerFor("defrag", nodes));
                 terminal.stdout.write(printable(`${formatReport(report).join("\n")}\n`));
                 return report.skipped.length === 0 ? EXIT.success : EXIT.failed;
             } catch (error) {

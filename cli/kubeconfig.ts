@@ -2,6 +2,7 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { omitUndefined } from "../provider/basics/omit-undefined";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { parseKubeconfigInputs, fetchKubeconfig } from "../provider/inspect";
+import { callerFor } from "../provider/inspect/inspection";
 import type { Command } from "./command";
 import { clusterQueryOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
@@ -35,13 +36,14 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
                     describe: "Lifetime in hours that the user's certificate was issued with",
                 }),
         recordExit(async ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
+            const nodes = await loadNodes(file, terminal, flags);
             const rawInputs = {
-                ...clusterQueryOf(await loadNodes(file, terminal, flags)),
+                ...clusterQueryOf(nodes),
                 groups,
                 ...omitUndefined({ server, tlsServerName, user, expiresAfter }),
             };
             const text = await fetchKubeconfig(parseKubeconfigInputs(rawInputs), {
-                name: "kubeconfig",
+                ...callerFor("kubeconfig", nodes),
                 skipWrites: true,
             });
             if (text === undefined)

@@ -6,6 +6,7 @@ import type { NodeInputs } from "./model/inputs";
 import { type RawObject, objectOrEmpty, isMissing, UNKNOWN } from "./model/raw-object";
 import { describeIncompleteVersion } from "./model/versions/k0s-version";
 import type { NodeProvider } from "./node-provider";
+import type { Run } from "./run/run";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
 const STORED_INPUTS = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
@@ -27,7 +28,7 @@ const load = {
  * Only `create` issues a ticket, `diff` never replaces the resource and `read` never drops it. A stack therefore gets
  * one ticket, and cannot create a second cluster by accident (safety.md 27).
  */
-export const bootstrapProvider: NodeProvider = {
+export const createBootstrapProvider = (run: Run): NodeProvider => ({
     check(_olds, { [AWAITS_MACHINES_INPUT]: _, ...news }) {
         const { inputs, failures } = load.check().check("controller", news);
         const isUnreported = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
@@ -39,7 +40,7 @@ export const bootstrapProvider: NodeProvider = {
     diff: (_id, olds, news) =>
         Promise.resolve({ changes: hasConnectionChanged(olds, news), replaces: [], deleteBeforeReplace: false }),
     async create(inputs) {
-        const { id, hostKey } = await trackOperation(() => load.ticket().issueTicket(ticketInputs(inputs)));
+        const { id, hostKey } = await trackOperation(() => load.ticket().issueTicket(run, ticketInputs(inputs)));
         const storedInputs = Object.fromEntries(STORED_INPUTS.map((name) => [name, inputs[name]]));
         return { id, outs: load.state().encodeOutputs({ ...storedInputs, hostKey }) };
     },
@@ -53,7 +54,7 @@ export const bootstrapProvider: NodeProvider = {
             load.ticket().revokeTicket(load.check().completeInputs("controller", outs), { id, hostKey }),
         );
     },
-};
+});
 
 function ticketInputs(checkedInputs: RawObject): NodeInputs {
     const inputs = load.check().completeInputs("controller", checkedInputs);

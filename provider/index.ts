@@ -10,7 +10,7 @@ import { stopOnCancel } from "./run/cancel";
 import { Run } from "./run/run";
 
 export type { NodeProvider } from "./node-provider";
-import { bootstrapProvider } from "./bootstrap-provider";
+import { createBootstrapProvider } from "./bootstrap-provider";
 
 watchEngine();
 
@@ -22,7 +22,7 @@ if (engineAddress(process.argv) !== undefined) stopOnCancel(run);
 
 export const controller: NodeProvider = createNodeProvider("controller", run);
 export const worker: NodeProvider = createNodeProvider("worker", run);
-export const bootstrap: NodeProvider = bootstrapProvider;
+export const bootstrap: NodeProvider = createBootstrapProvider(run);
 export const joinToken: NodeProvider = createJoinTokenProvider(run);
 
 /**

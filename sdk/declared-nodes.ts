@@ -3,7 +3,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { listedHostsOf } from "../provider/inputs/controllers";
 import { haveCommonAddress } from "../provider/model/addresses";
 import type { NodeKind } from "../provider/model/inputs";
-import { isList, objectOrEmpty } from "../provider/model/raw-object";
+import { asNonEmptyString, isList, objectOrEmpty } from "../provider/model/raw-object";
 import { oncePerRun } from "./program-run";
 import { sdk } from "./program-sdk";
 import { internalsOf, isMocked } from "./sdk-internals";
@@ -12,9 +12,9 @@ interface Declaration {
     readonly kind: NodeKind;
     readonly owner: string;
     readonly component: string | undefined;
-    readonly resource: pulumi.CustomResource & { readonly cluster: unknown };
+    readonly resource: pulumi.CustomResource & { readonly cluster: unknown; readonly hostKey: pulumi.Output<unknown> };
     /** As the program has passed them. */
-    readonly args: { readonly host: pulumi.Input<string>; readonly cluster: unknown };
+    readonly args: { readonly host: pulumi.Input<string>; readonly cluster: unknown; readonly connection?: unknown };
 }
 
 /** These fields are set as their outputs resolve. Waiting for them could deadlock: a node may depend on the function. */
@@ -23,6 +23,8 @@ export interface DeclaredNode extends Declaration {
     /** The resources that `host` comes from. */
     machines?: ReadonlySet<pulumi.Resource>;
     hasJoined?: boolean;
+    /** The input `connection.hostKey`, or else the key that the node pins after its step in this run. */
+    hostKey?: string | undefined;
 }
 
 const declaredNodes = oncePerRun((): DeclaredNode[] => []);
@@ -36,8 +38,13 @@ export function declareNode(node: DeclaredNode): void {
         [node.host, node.machines] = await Promise.all([host.promise(), host.allResources()]);
         node.hasJoined = (await internalsOf(node.resource.id).isKnown) && !sdk.runtime.isDryRun();
     };
+    const watchHostKey = async (): Promise<void> => {
+        const connection = await internalsOf(sdk.output(node.args.connection)).promise();
+        node.hostKey = asNonEmptyString(objectOrEmpty(connection)["hostKey"]);
+        node.hostKey ??= asNonEmptyString(await internalsOf(node.resource.hostKey).promise());
+    };
     // The node's own registration reports a failed output.
-    watch().catch(() => undefined);
+    Promise.all([watch(), watchHostKey()]).catch(() => undefined);
 }
 
 export function declaredControllers(): DeclaredNode[] {

@@ -7,7 +7,7 @@ import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { QueryInputs } from "../inputs/query-inputs";
-import { connectThroughState, type StoredHelpers } from "./stored-helpers";
+import { connectThroughState, hostKeysOf, type StoredHelpers } from "./stored-helpers";
 
 /** Options of the caller. `name` prefixes its log lines, and `onLogLine` receives them (default: standard output). */
 export interface CallerOptions {
@@ -25,7 +25,7 @@ export interface CallerOptions {
     readonly modifiesCluster?: boolean;
     /** What the state of a program's stack adds to the listed controllers. */
     readonly stored?: StoredHelpers;
-    /** The SSH host key that a stack's state pins for an address. */
+    /** The SSH host key that a stack's state pins for an address. Default: according to `stored`. */
     readonly pinnedKeyAt?: (host: string) => string | undefined;
 }
 
@@ -40,10 +40,11 @@ let runningActions = 0;
  */
 export async function withClusterConnection<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
-    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, stored, pinnedKeyAt }: CallerOptions,
+    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, stored, ...caller }: CallerOptions,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, onLogLine);
+    const pinnedKeyAt = caller.pinnedKeyAt ?? (stored && hostKeysOf(stored));
     const openPinned: HostOpener = (host, connection) => openHost(host, connection, pinnedKeyAt?.(host));
     const request = {
         candidates: controllers,

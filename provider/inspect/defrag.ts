@@ -44,7 +44,7 @@ export function defragCluster(
     const log = prefixedLog(caller.name, caller.onLogLine);
     return withClusterConnection(inputs, { ...caller, modifiesCluster: true }, async (cluster) => {
         const { kube, etcd, helperControllerFacts } = cluster;
-        const context = { inputs, cluster, timeoutSeconds, log };
+        const context = { inputs, caller, cluster, timeoutSeconds, log };
         const defragmentWithoutLock = (): Promise<DefragReport> => {
             log.line("etcd is full and cannot store the lock; continuing without it");
             return connectAndDefragment({
@@ -76,6 +76,7 @@ export function defragCluster(
 
 interface DefragJob {
     readonly inputs: QueryInputs;
+    readonly caller: CallerOptions;
     readonly cluster: ClusterConnection;
     readonly timeoutSeconds: number;
     readonly log: Log;
@@ -86,8 +87,8 @@ interface DefragJob {
 }
 
 async function connectAndDefragment(job: DefragJob): Promise<DefragReport> {
-    const { inputs, cluster, timeoutSeconds, log, isFull, assertMayProceed } = job;
-    const memberClients = await connectMembers(inputs, cluster, log);
+    const { cluster, timeoutSeconds, log, isFull, assertMayProceed } = job;
+    const memberClients = await connectMembers(job);
     const report = await defragmentMembers({
         memberClients,
         isFull,
@@ -121,13 +122,11 @@ async function requireLockNotHeld({ kube }: ClusterConnection): Promise<void> {
 }
 
 /** etcd listens for clients on loopback only, so each member is reached through its own host. */
-async function connectMembers(
-    { cluster: { controllers } }: QueryInputs,
-    cluster: ClusterConnection,
-    log: Log,
-): Promise<[MemberClient, ...MemberClient[]]> {
+async function connectMembers({ inputs, caller, cluster, log }: DefragJob): Promise<[MemberClient, ...MemberClient[]]> {
     const results = await Promise.allSettled(
-        controllers.map(({ host, connection }) => connectMember(openHost(host, connection), cluster)),
+        inputs.cluster.controllers.map(({ host, connection }) =>
+            connectMember(openHost(host, connection, caller.pinnedKeyAt?.(host)), cluster),
+        ),
     );
     const memberClients: MemberClient[] = [];
     const failures: unknown[] = [];

@@ -9,10 +9,12 @@ import { parseClusterQueryInputs } from "../inputs/query-inputs";
 import type { RawObject } from "../model/raw-object";
 import type { NodeInputs } from "../model/inputs";
 import { dryRun } from "../operations/dry-run";
+import { supplyHostKeys } from "../operations/reconcile/host-keys";
 import { withAdviceOnce } from "../run/advice-once";
 import { Run } from "../run/run";
 import { type ObservedOutputs, inputsFromOutputs } from "../state/outputs";
 import { queryCluster } from "./cluster";
+import type { CallerOptions } from "./cluster-connection";
 import { buildHostReport, failedHostReport, type HostReport, type HostState } from "./host-report";
 import type { ClusterReport } from "./report";
 import { probeService } from "./service-state";
@@ -49,6 +51,12 @@ export function targetFromStack({ name, outs }: StackNode): InspectionTarget {
     return { name, inputs: inputsFromOutputs(outs), state: outs };
 }
 
+/** The options of a command that connects to the targets' cluster. They pin the host keys of a stack's nodes. */
+export function callerFor(name: string, targets: readonly InspectionTarget[], run = new Run()): CallerOptions {
+    const nodes = targets.flatMap(({ inputs, state }) => (state ? { ...inputs, ...state } : []));
+    return { name, pinnedKeyAt: supplyHostKeys(run, nodes) };
+}
+
 /** Inspects all hosts and their clusters in parallel, and changes nothing. Calls `onProgress` as each completes. */
 export async function inspect(
     targets: readonly InspectionTarget[],
@@ -63,6 +71,7 @@ export async function inspect(
     },
 ): Promise<Inspection> {
     const run = new Run();
+    const caller = callerFor("cluster", targets, run);
     const clusterArgs = distinctClusters(targets);
     let done = 0;
     const withProgress = async <T>(label: string, task: Promise<T>): Promise<T> => {
@@ -76,7 +85,9 @@ export async function inspect(
         if (bootstrapReports !== undefined) return { hosts: bootstrapReports, clusters: [] };
         const [hosts, clusters] = await Promise.all([
             Promise.all(targets.map((target) => withProgress(target.name, inspectHost(run, target, timeout)))),
-            Promise.all(clusterArgs.map((cluster) => withProgress("the cluster", inspectCluster(cluster, timeout)))),
+            Promise.all(
+                clusterArgs.map((cluster) => withProgress("the cluster", inspectCluster(cluster, timeout, caller))),
+            ),
         ]);
         // Repeated advice is kept where the report prints it first, which is with the cluster.
         const describe = (error: unknown): string =>
@@ -125,10 +136,14 @@ function distinctClusters(targets: readonly InspectionTarget[]): RawObject[] {
     return [...clusters].map(([id, { controllers }]) => ({ controllers, id }));
 }
 
-async function inspectCluster(cluster: RawObject, timeout: number): Promise<Inspection["clusters"][number] | Failed> {
+async function inspectCluster(
+    cluster: RawObject,
+    timeout: number,
+    caller: CallerOptions,
+): Promise<Inspection["clusters"][number] | Failed> {
     try {
         const inputs = parseClusterQueryInputs({ cluster, timeout });
-        const report = await queryCluster({ ...inputs, optional: false }, { name: "cluster" });
+        const report = await queryCluster({ ...inputs, optional: false }, caller);
         return report ?? { error: "no controller is reachable" };
     } catch (error) {
         return { failure: error };

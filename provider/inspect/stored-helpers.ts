@@ -2,15 +2,33 @@
  * A new image gives every controller a new machine. The program then lists only hosts that have yet to join, and only the
  * stack's state leads to the cluster.
  */
+import { parseHostKey } from "../adapters/ssh/host-key";
 import type { Deadline } from "../basics/deadline";
 import { isFailure } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type ClusterConnection, connectCluster, type HelperRequest } from "../cluster/helper";
 import type { StoredCluster } from "../decide/inventory/stored-cluster";
 import { haveCommonAddress } from "../model/addresses";
+import { ANY_HOST_KEY } from "../model/inputs";
 import { addressOf } from "../operations/inventory/previous-controllers";
+import { supplyHostKeys, toPinnedNode } from "../operations/reconcile/host-keys";
+import { Run } from "../run/run";
 
-export type StoredHelpers = StoredCluster<{ readonly host?: string | undefined }>;
+export type StoredHelpers = StoredCluster<{
+    readonly host?: string | undefined;
+    readonly hostKey?: string | undefined;
+}>;
+
+/** Looks up a controller's pin. Its declaration overrides the state, also if it is replaced during the query's retries. */
+export function hostKeysOf({ controllers, referred }: StoredHelpers): (address: string) => string | undefined {
+    const storedKeyAt = supplyHostKeys(new Run(), controllers.map(toPinnedNode));
+    return (address) => {
+        const { hostKey } = referred.find(({ host = "" }) => haveCommonAddress([host], [address])) ?? {};
+        const storedKey = storedKeyAt(address);
+        if (hostKey === undefined || storedKey === undefined) return storedKey;
+        return hostKey === ANY_HOST_KEY ? undefined : parseHostKey(hostKey, address).fingerprint;
+    };
+}
 
 export function isJoiner(stored: StoredHelpers | undefined, host: string): boolean {
     return stored?.joiners.some((joiner) => haveCommonAddress([joiner.host ?? ""], [host])) === true;

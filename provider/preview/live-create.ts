@@ -28,13 +28,12 @@ import { containsUnknown } from "../model/raw-object";
 import { findTicketMarker } from "../model/membership/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
-import { surveyForCluster } from "../operations/bootstrap/survey";
+import { surveyForCluster, surveyOpenerOf } from "../operations/bootstrap/survey";
 import { predictContextAfterReset, dryRunFutureJoin, dryRunWithoutCluster } from "../operations/create/simulate-join";
 import { withPlannedSuccessor } from "../operations/delete/check-successor";
 import { type ConnectedDryRun, withDryRun } from "../operations/dry-run";
 import { tryConnectAndProbe } from "../operations/reconcile/other-hosts";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
-import { openTarget } from "../operations/reconcile/target";
 import { withWipedNodes } from "../operations/reconcile/wiped-nodes";
 import type { NodeOutputs } from "../state/outputs";
 import { withSurgeLimit } from "../run/current-settings";
@@ -284,7 +283,8 @@ export async function checkBootstrap(check: LivePreviewContext, declaredInputs: 
     const { run, earlierSteps, report } = check;
     const inputs = withPreviewTimeouts(declaredInputs);
     const { host } = inputs;
-    const hostSurvey = await surveyForCluster(openTarget({ inputs, state: {} }), inputs);
+    const openHost = await surveyOpenerOf(run, inputs);
+    const hostSurvey = await surveyForCluster(openHost(host, inputs.connection), inputs, openHost);
     const plan = planBootstrap(hostSurvey, inputs);
     const ticket = run.program.ticketOf(inputs);
     // A stack may create a cluster only once. Its permission is a "ticket": a random ID, stored both in the Pulumi

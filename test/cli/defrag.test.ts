@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
 import { CONTROL_PLANE_LEASE } from "../../provider/lock";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
+import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
+import { controller, newRun } from "../world/support/provider";
+import { newSshKey } from "../world/support/ssh-key";
 import { type Ended, HostsFolder, pulumiMke } from "./command";
 
 const NAMES = ["c1", "c2", "c3"];
@@ -62,6 +66,28 @@ describe("pulumi-mke defrag", function () {
         const { code, stderr } = await defrag();
         assert.match(stderr, /10\.77\.0\.11: k0s no longer responds/);
         assert.deepEqual([code, defragmented(), lease()], [1, [], undefined]);
+    });
+
+    it("logs in to no controller whose host key differs from the stack's, and neither do the other commands", async () => {
+        newRun();
+        const controllers = ["c2", "c1", "c3"].map((name) => sim.getHost(name).address);
+        const cluster = { controllers, connection: sim.connectionArgs("c1") };
+        const resources: object[] = [];
+        for (const name of ["c1", "c2"]) {
+            const { outs } = await checkAndCreate(controller, nodeInputsFor(sim, name, { cluster }));
+            resources.push({ urn: name, type: "pulumi-nodejs:dynamic/mke:ControllerNode", outputs: outs });
+        }
+        const c2 = sim.getHost("c2");
+        closeAll();
+        c2.hostKey = newSshKey();
+        const since = c2.commandLines.length;
+        const run = (...args: string[]): Promise<Ended> =>
+            pulumiMke(args, JSON.stringify({ deployment: { resources } }));
+        assert.match((await run("kubeconfig", "-")).stdout, /client-key-data/);
+        assert.match((await run("backup", "-", "--unencrypted", "--to", folder.path)).stdout, /tar\.gz/);
+        assert.match((await run("inspect", "-")).stdout, /host key/);
+        assert.match((await run("defrag", "-")).stderr, /c2/);
+        assert.deepEqual(c2.commandLines.slice(since), []);
     });
 
     it("refuses if etcd's own volume is full", async () => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { inspectionAsText } from "../../cli/text";
-import { bootstrapProvider } from "../../provider/bootstrap-provider";
+import { createBootstrapProvider } from "../../provider/bootstrap-provider";
+import { Run } from "../../provider/run/run";
 import { completeInputs } from "../../provider/inputs/check";
 import { inspect, type Inspection, summarizeInspection } from "../../provider/inspect/inspection";
 import type { RawObject } from "../../provider/model/raw-object";
@@ -11,6 +12,8 @@ import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { publishRelease } from "../world/sim/release";
 import { captureLog, captureStages } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
+
+const bootstrapProvider = createBootstrapProvider(new Run());
 
 describe("before a bootstrap", function () {
     this.timeout("5m");

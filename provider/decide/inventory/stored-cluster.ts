@@ -15,6 +15,8 @@ export interface StoredCluster<C> {
     readonly id: string | undefined;
     /** The stored controllers of that cluster. */
     readonly controllers: readonly StoredNode[];
+    /** The declared controllers that the function refers to. */
+    readonly referred: readonly C[];
     /** The referred controllers that this run joins or adopts, as far as it has not done so yet. */
     readonly joiners: readonly C[];
     /**
@@ -49,6 +51,7 @@ export function findStoredCluster<C extends Controller>(
     return {
         id,
         controllers,
+        referred,
         joiners: referred.filter(({ host = "", hasJoined }) => !hasJoined && !haveCommonAddress([host], storedHosts)),
         formerId: referred.length > 0 && !hasNewComponent ? onlyOne([...droppedIds]) : undefined,
     };

@@ -30,7 +30,7 @@ import { hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { refuseIfClusterDropped } from "./dropped-cluster";
 import { type Joiner, probeJoiners, refuseUnsuitableJoiners } from "./joiners";
-import { surveyForCluster } from "./survey";
+import { surveyForCluster, surveyOpenerOf } from "./survey";
 import { rollBackBootstrap } from "./ticket";
 
 /**
@@ -67,7 +67,7 @@ async function attemptBootstrap(
     // Looks for an existing cluster on this host, on the listed controllers and at the external API address.
     const probeAndPlan = async (): Promise<BootstrapDecision> => {
         const plan = planBootstrap(
-            await surveyForCluster(target, inputs),
+            await surveyForCluster(target, inputs, await surveyOpenerOf(run, inputs)),
             inputs,
             run.controllers.findClusterId(listedHosts),
         );

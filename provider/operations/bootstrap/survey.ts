@@ -4,21 +4,43 @@ import { externalServerOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { isFailure, reasonOf, UNOBSERVED } from "../../basics/errors";
+import type { HostOpener } from "../../cluster/shared-controller";
 import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/join/bootstrap";
 import { formatHostPort } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
+import { parseLifecycle } from "../../model/program/intent";
+import type { Run } from "../../run/run";
+import { readStoredNodes } from "../inventory/lists";
+import { loadHostKeys, pinnedOpenerOf } from "../reconcile/host-keys";
 import { probeTarget } from "../reconcile/target";
 
 const HANDSHAKE_SECONDS = 5;
 
 /**
+ * Pins the stored host keys, unless the control plane is new. Its nodes then void the pins at their addresses, although
+ * Pulumi shows them only after the survey.
+ */
+export async function surveyOpenerOf(run: Run, { owner }: NodeInputs): Promise<HostOpener> {
+    const stored = await readStoredNodes(run, owner);
+    const components = ("nodes" in stored ? stored.nodes : []).flatMap(
+        ({ resource }) => parseLifecycle(resource?.outputs["lifecycle"]).component ?? [],
+    );
+    await loadHostKeys(run, owner);
+    return components.some((prefix) => owner.startsWith(prefix)) ? pinnedOpenerOf(run) : openHost;
+}
+
+/**
  * Looks for an existing cluster before a bootstrap: probes the first host, every listed controller and the external API
  * address.
  */
-export async function surveyForCluster(target: HostView, inputs: NodeInputs): Promise<HostSurvey> {
+export async function surveyForCluster(
+    target: HostView,
+    inputs: NodeInputs,
+    open: HostOpener = openHost,
+): Promise<HostSurvey> {
     const otherProbes = inputs.cluster.controllers
         .filter(({ host }) => host !== inputs.host)
-        .map(({ host, connection }) => tryProbeHost(openHost(host, connection), inputs));
+        .map(({ host, connection }) => tryProbeHost(open(host, connection), inputs));
     const allOtherResults = Promise.all(otherProbes);
     const targetProbe = tryProbeHost(target, inputs);
     // One running controller proves that a cluster exists, so stop waiting for the other controllers as soon as one is

@@ -7,7 +7,6 @@ import { formatMessage } from "../../basics/message";
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
-import { openHost } from "../../adapters/ssh/pool";
 import { requireEngine } from "../../basics/engine";
 import {
     type BootstrapPlan,
@@ -20,12 +19,13 @@ import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/membership/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
+import type { Run } from "../../run/run";
 import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../../stages/files/drop-ins";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
 import { hostKeyToPin } from "../observed-outputs";
 import { shortTimeoutSeconds, logOf, hostContextOf, openTarget, probeTarget } from "../reconcile/target";
-import { tryProbeHost, surveyForCluster } from "./survey";
+import { tryProbeHost, surveyForCluster, surveyOpenerOf } from "./survey";
 
 export interface IssuedTicket {
     readonly id: string;
@@ -36,15 +36,16 @@ export interface IssuedTicket {
  * Writes a new ticket to the first controller's host. Returns `NO_TICKET` if a cluster exists, and fails if that cannot
  * be ruled out.
  */
-export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
+export async function issueTicket(run: Run, inputs: NodeInputs): Promise<IssuedTicket> {
     const skipBootstrap = (reason: string): IssuedTicket => {
         logOf(inputs).line(`no bootstrap: ${reason}`);
         return { id: NO_TICKET };
     };
     const existingClusterReason = describeDeclaredCluster(inputs);
     if (existingClusterReason !== undefined) return skipBootstrap(existingClusterReason);
-    const target = openTarget({ inputs, state: {} });
-    const plan = planBootstrap(await surveyForCluster(target, inputs), inputs);
+    const openHost = await surveyOpenerOf(run, inputs);
+    const target = openHost(inputs.host, inputs.connection);
+    const plan = planBootstrap(await surveyForCluster(target, inputs, openHost), inputs);
     if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
     if (plan.kind === "exists") return skipBootstrap(plan.why);
     await checkUnmanagedDropIns(target, inputs, plan);

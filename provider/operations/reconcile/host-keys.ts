@@ -7,7 +7,7 @@
 import { parseHostKey } from "../../adapters/ssh/host-key";
 import { openHost } from "../../adapters/ssh/pool";
 import type { HostOpener } from "../../cluster/shared-controller";
-import type { StoredNodes } from "../../decide/inventory/stored-nodes";
+import type { StoredNode, StoredNodes } from "../../decide/inventory/stored-nodes";
 import { haveCommonAddress } from "../../model/addresses";
 import { ANY_HOST_KEY, type NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
@@ -16,16 +16,23 @@ import type { Run } from "../../run/run";
 import { readStoredNodes } from "../inventory/lists";
 
 /** A stored node. */
-type PinnedNode = Pick<NodeInputs, "role" | "owner" | "host"> &
+export type PinnedNode = Pick<NodeInputs, "role" | "owner" | "host"> &
     Pick<KnownNode, "hostKey" | "peerAddress"> & { readonly onUnreachable?: unknown };
 
 const storedByRun = new WeakMap<Run, StoredNodes>();
+const suppliedByRun = new WeakMap<Run, readonly PinnedNode[]>();
 const openersByRun = new WeakMap<Run, HostOpener>();
 
 /** Call before the first connection. Pulumi may start w1's create before it has shown c2's state to the provider. */
 export async function loadHostKeys(run: Run, owner: string): Promise<void> {
     const stored = await readStoredNodes(run, owner);
     if ("nodes" in stored) storedByRun.set(run, stored);
+}
+
+/** For the functions and the command line, which read the state themselves. Returns the lookup of a pin. */
+export function supplyHostKeys(run: Run, nodes: readonly PinnedNode[]): (address: string) => string | undefined {
+    suppliedByRun.set(run, nodes);
+    return (address) => pinnedKeyAt(run, address);
 }
 
 /** Opens the hosts of other nodes. The operations of a run share a controller only if they pass the same function. */
@@ -84,17 +91,20 @@ function hasPendingCreate(run: Run, address: string): boolean {
 
 /** An export hides a secret `host`, which only the outputs that Pulumi has shown to this run reveal. */
 function listNodesAt(run: Run, address: string): PinnedNode[] {
-    const exported = (storedByRun.get(run)?.nodes ?? [])
-        .filter((node) => isAt(node, address))
-        .map(({ kind, owner, resource }) => ({
-            role: kind,
-            owner,
-            host: address,
-            hostKey: asNonEmptyString(resource?.outputs["hostKey"]),
-            peerAddress: asNonEmptyString(resource?.outputs["peerAddress"]),
-            onUnreachable: resource?.outputs["onUnreachable"],
-        }));
-    return [...exported, ...run.outputs.list().filter((node) => isAt(node, address))];
+    const exported = (storedByRun.get(run)?.nodes ?? []).filter((node) => isAt(node, address)).map(toPinnedNode);
+    const others = [...run.outputs.list(), ...(suppliedByRun.get(run) ?? [])];
+    return [...exported.map((node) => ({ ...node, host: address })), ...others.filter((node) => isAt(node, address))];
+}
+
+export function toPinnedNode({ kind, owner, host = "", resource }: StoredNode): PinnedNode {
+    return {
+        role: kind,
+        owner,
+        host,
+        hostKey: asNonEmptyString(resource?.outputs["hostKey"]),
+        peerAddress: asNonEmptyString(resource?.outputs["peerAddress"]),
+        onUnreachable: resource?.outputs["onUnreachable"],
+    };
 }
 
 function isAt({ host }: { readonly host?: string | undefined }, address: string): boolean {

@@ -5,6 +5,7 @@ import { atNth } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { connectionVia } from "../../world/engine/setup";
+import { K0S_VERSION } from "../../world/sim";
 import { parseKey } from "../../world/sim/servers/ssh-server";
 import { newSshKey } from "../../world/support/ssh-key";
 
@@ -108,6 +109,16 @@ describeScenes("a changed host key at a dead node's address", __filename, [
             const [command = ""] = / +PULUMI_MKE_.* --refresh(?= --target \S+::cp-n2'?$)/m.exec(error) ?? [];
             await scene.up(edit, { ...REFRESH, ...advisedOverride(command), targets: ["cp-n2"] });
             await assertRebuilt(scene, edit, REFRESH);
+        },
+    },
+    {
+        title: "gets no login from the survey of a `bootstrap` that is added later",
+        start: COMPONENTS,
+        remainingDrift: /^c2: /,
+        async play(scene) {
+            const assertNoLogin = await replaceMachine(scene, "c2");
+            await scene.up({ plane: { bootstrap: true, k0s: { version: K0S_VERSION } } });
+            assertNoLogin();
         },
     },
     {

@@ -50,7 +50,10 @@ export class ProviderProcess extends SimulatedProcess {
     }
 
     get bootstrap(): NodeProvider {
-        return (this.load("bootstrap-provider") as { bootstrapProvider: NodeProvider }).bootstrapProvider;
+        const loaded = this.load("bootstrap-provider") as typeof import("../../../provider/bootstrap-provider");
+        // Older releases export the provider itself.
+        const { bootstrapProvider } = loaded as { bootstrapProvider?: NodeProvider };
+        return bootstrapProvider ?? loaded.createBootstrapProvider(this.run);
     }
 
     get joinToken(): NodeProvider {
