@@ -1,11 +1,10 @@
 /** Pulumi shows no outputs of an unchanged resource, so drift is logged: each entry once in a run, at every log level. */
 import { formatMessage } from "../basics/message";
 import { rowLog } from "../basics/diagnostics";
-import { withoutOutdatedVersion } from "../decide/upgrade/unapplied-version";
 import { type Drift, isClusterDrift } from "../model/drift";
 import { describeDrift, reportedSentence, summarizeDrift } from "../model/drift-sentences";
-import type { NodeInputs } from "../model/inputs";
 import { objectOrEmpty, type RawObject } from "../model/raw-object";
+import { type VersionInputs, withoutOutdatedVersion } from "../model/versions/upgrade";
 import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";
 import { isFirstInRun } from "./once";
 import type { Run } from "./run";
@@ -14,7 +13,7 @@ const STORED_ADVICE = "If that has been repaired, `pulumi up --refresh` ends thi
 
 /** Omits what this run's update repairs, and a stored `k0s.version` that the new inputs apply or no longer declare. */
 export function withUnaddressedDrift(outs: NodeOutputs, { k0s, upgrade }: RawObject): NodeOutputs {
-    const inputs = { k0s: objectOrEmpty(k0s), upgrade } as unknown as NodeInputs;
+    const inputs = { k0s: objectOrEmpty(k0s), upgrade } as unknown as VersionInputs;
     return { ...outs, drift: [], reported: withoutOutdatedVersion(outs.reported ?? [], inputs) };
 }
 

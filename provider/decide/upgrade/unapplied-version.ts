@@ -2,12 +2,9 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { Drift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
-import type { NodeInputs } from "../../model/inputs";
 import { compareVersions, isOlder, isSameKubernetesVersion } from "../../model/versions/k0s-version";
-import { upgradeTarget } from "../../model/versions/upgrade";
+import { type VersionInputs, versionWithoutUpgrade } from "../../model/versions/upgrade";
 import { controllerVersions } from "./controller-versions";
-
-type VersionInputs = Pick<NodeInputs, "k0s" | "upgrade">;
 
 /** Reports a version that is newer than every node's. Once one node has it, a rollout by other means has begun. */
 export function unappliedVersionDrift(inputs: VersionInputs, host: HostFacts, cluster: ClusterFacts): Drift[] {
@@ -24,14 +21,4 @@ export function unappliedVersionDrift(inputs: VersionInputs, host: HostFacts, cl
     const upgrade = cluster.mke ? "use mkectl" : 'set `upgrade: "in-place"`';
     const advice = `To upgrade, ${upgrade}; otherwise set \`k0s.version\` to ${newest}`;
     return [{ kind: "version-unapplied", subject: declared, advice }];
-}
-
-/** Drops stored drift about a version that the inputs no longer leave unapplied. Such an edit contacts no host. */
-export function withoutOutdatedVersion(reported: readonly Drift[], inputs: VersionInputs): Drift[] {
-    const declared = versionWithoutUpgrade(inputs);
-    return reported.filter((entry) => entry.kind !== "version-unapplied" || entry.subject === declared);
-}
-
-function versionWithoutUpgrade(inputs: VersionInputs): string | undefined {
-    return upgradeTarget(inputs) === undefined ? inputs.k0s.version : undefined;
 }

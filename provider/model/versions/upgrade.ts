@@ -1,4 +1,5 @@
 /** Which k0s upgrades are supported, and the annotations that record an upgrade in progress. */
+import type { Drift } from "../drift";
 import { adviceText } from "../../basics/errors";
 import { isStringArray, parseJsonObject } from "../raw-object";
 import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
@@ -28,6 +29,18 @@ export function parseUpgradeRecord(annotations: Readonly<Record<string, string>>
 /** The version that the node should run. Undefined unless `upgrade` is "in-place". */
 export function upgradeTarget({ upgrade, k0s }: Pick<NodeInputs, "upgrade" | "k0s">): string | undefined {
     return upgrade === "in-place" ? k0s.version : undefined;
+}
+
+export type VersionInputs = Pick<NodeInputs, "k0s" | "upgrade">;
+
+/** Drops stored drift about a version that the inputs no longer leave unapplied. Such an edit contacts no host. */
+export function withoutOutdatedVersion(reported: readonly Drift[], inputs: VersionInputs): Drift[] {
+    const declared = versionWithoutUpgrade(inputs);
+    return reported.filter((entry) => entry.kind !== "version-unapplied" || entry.subject === declared);
+}
+
+export function versionWithoutUpgrade(inputs: VersionInputs): string | undefined {
+    return upgradeTarget(inputs) === undefined ? inputs.k0s.version : undefined;
 }
 
 /**

@@ -6,7 +6,7 @@
  * (rolling-update.ts) waits in that queue for w1's "turn", then tries again with `attempt.hasTurn` set.
  */
 import { undefinedIfEmpty } from "../../basics/omit-undefined";
-import { withoutOutdatedVersion } from "../../decide/upgrade/unapplied-version";
+import { withoutOutdatedVersion } from "../../model/versions/upgrade";
 import { formatMessage } from "../../basics/message";
 import { isFailure, type MkeError, reasonOf, UNREACHABLE } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
