@@ -28,9 +28,13 @@ async function timedUp(scene: Scene, changes: Parameters<Scene["up"]>[0]): Promi
 
 const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
     async "deletes a GPU pool whose DaemonSet runs nowhere else"(scene) {
-        scene.apps.label("w3", { gpu: "true" });
+        scene.apps.label("w3", { "nvidia.com/gpu.present": "true" });
         await scene.up({ pools: { pool: "w1 w2", gpu: "w3" } });
-        const driver = scene.apps.add({ name: "driver", kind: "DaemonSet", nodeSelector: { gpu: "true" } });
+        const driver = scene.apps.add({
+            name: "driver",
+            kind: "DaemonSet",
+            nodeSelector: { "nvidia.com/gpu.present": "true" },
+        });
         assert.equal(driver.serving, 1);
         await scene.up();
         assert.deepEqual(scene.erased, ["w3"]);

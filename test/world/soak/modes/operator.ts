@@ -159,7 +159,6 @@ class SimulatedUser {
             scene.apps.label(name, labels, scene.node(name) ? 0 : delay);
         }
         scene.apps.label("w1", GPU);
-        // The successor's image supplies the label. Otherwise the update refuses what a preview can only warn of (safety.md 43).
         if (intent.kind === "replacement") scene.apps.label("w4", GPU);
         deployApplications(scene.apps, random, workers);
         this.trial.note(scene.apps.all.map(describeApplication).join(", "));

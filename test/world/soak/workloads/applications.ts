@@ -17,8 +17,8 @@ import type { TrialRandom } from "../random";
  * termination must not be blamed on the provider.
  */
 export const MANAGED = { tier: "managed" };
-/** Only the first worker has this label. */
-export const GPU = { accelerator: "gpu" };
+/** Only the first worker has this label. Software sets it, so its loss stops no removal (safety.md 43). */
+export const GPU = { "nvidia.com/gpu.present": "true" };
 
 type Traits = Omit<AppOptions, "name">;
 
