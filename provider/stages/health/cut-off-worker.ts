@@ -49,8 +49,10 @@ const waitForPodTraffic = loggedStage(
         const clusterFacts = { ...operation.clusterFacts, nodes: await cluster.kube.nodes() };
         const node = findNodeByName(clusterFacts.nodes, nodeName);
         const worker = { ...operation, clusterFacts };
-        if (node === undefined || !(wasCutOff(worker) || (await areOthersReachable(worker))))
-            return warnIfCutOff(worker);
+        if (node === undefined || !(wasCutOff(worker) || (await areOthersReachable(worker)))) {
+            warnIfCutOff(worker);
+            return;
+        }
         await heldLock.assertHeld();
         await cordonNode({ ...worker, id: CUT_OFF });
         const advice = [
