@@ -70,8 +70,14 @@ export class Recorder {
         return text
             .split(/\n(?= {2}\S)/)
             .filter((block) => block !== "")
+            .map(withFailureLast)
             .sort();
     }
+}
+
+/** Pulumi prints its own messages and the provider's standard output in random order. */
+function withFailureLast(block: string): string {
+    return block.replace(/(\n {4}error: update failed)(\n.*)/s, "$2$1");
 }
 
 function normalize(line: string): string {
