@@ -4,6 +4,7 @@ import { closeAll, openHost } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { RefusedError } from "../../provider/basics/errors";
+import { confirmingNewMachines } from "../world/support/new-machines";
 import { newRun } from "../world/support/provider";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
@@ -186,8 +187,9 @@ describe("a node that lives and cannot be asked", function () {
             const kinds = sim.events.slice(start).map(({ kind }) => kind);
             assert.equal(kinds.includes("etcd-write"), false);
             assert.equal(old.units.installed?.active, "active");
-            // The way out: `triggers` replaces it, the removal first.
-            await remove(name, { id: made.id, outs });
+            // The way out: `triggers` replaces it, the removal first. These calls have no program to confirm a new key.
+            const removal = () => remove(name, { id: made.id, outs });
+            await (hostKey === undefined ? confirmingNewMachines([{ address: elastic }], removal) : removal());
             assert.equal(podOf("db-0"), undefined);
             const again = await world.create(name, inputs);
             assert.equal(again.outs["nodeName"], "n9");
@@ -195,7 +197,7 @@ describe("a node that lives and cannot be asked", function () {
         });
     }
 
-    it("is rebuilt on the blank machine once it is dead, after a minute at most", async () => {
+    it("is rebuilt on the blank machine once it is dead and the new key is confirmed, after a minute at most", async () => {
         world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const elastic = sim.getHost("w1").address.replace(/\d+$/, "99");
@@ -206,7 +208,9 @@ describe("a node that lives and cannot be asked", function () {
         sim.getHost("w1").powerOff();
         sim.addLoadBalancer(elastic, ["n9"]);
         closeAll();
-        const outs = await world.update("w1", made.id, await world.refresh("w1", made), inputs);
+        const outs = await confirmingNewMachines([{ address: elastic }], async () =>
+            world.update("w1", made.id, await world.refresh("w1", made), inputs),
+        );
         assert.deepEqual([outs["nodeName"], outs["status"]], ["n9", "ready"]);
     });
 });

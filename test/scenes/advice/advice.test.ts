@@ -18,6 +18,7 @@ describe("the advice of a refusal", () => {
             "removal/declared-cluster.e2e",
             "removal/listed-hosts.e2e",
             "interrupted/abandoned-joins",
+            "replacement/kubernetes-provider.e2e",
             "replacement/undeclared-settings",
         ].map((name) => readFileSync(join(__dirname, `../${name}.test.js`), "utf8"));
         const untested = TOPICS.filter(

@@ -14,7 +14,7 @@ import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
 const NODE_LOCAL = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
 const BALANCER = "10.77.0.1";
 const [C1, C2, C3, C4] = ["10.77.0.11", "10.77.0.12", "10.77.0.13", "10.77.0.14"];
-const REFUSAL = /Pulumi would replace a Kubernetes provider/;
+const REFUSAL = /Pulumi would replace a Kubernetes provider[^]*#kubernetes-provider/;
 
 interface Program {
     readonly form: "plain resources" | "a component";

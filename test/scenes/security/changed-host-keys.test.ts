@@ -15,6 +15,7 @@ const PLAIN = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const COMPONENTS = { cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const NAMES_CHANGED_KEY = /SSH host key of 10\.93\.0\.12 has changed[^]*find out which machine/;
 const REFRESH = { refresh: true } as const;
+const ELASTIC_IP = "10.93.0.99";
 
 /** Another machine takes the address. Returns a check that it has run no command. */
 async function replaceMachine(scene: Scene, name: string): Promise<() => void> {
@@ -28,6 +29,11 @@ async function replaceMachine(scene: Scene, name: string): Promise<() => void> {
 function pinOf(scene: Scene, name: string): Edit {
     const hostKey = fingerprintOf(parseKey(scene.sim.getHost(name).hostKey).getPublicSSH());
     return { per: { [name]: { connection: { ...connectionVia(scene.sim, scene.stack.bastion), hostKey } } } };
+}
+
+function atElasticIp(trigger: string): Edit {
+    const w1 = { host: ELASTIC_IP, triggers: [trigger] };
+    return { per: { w1 } };
 }
 
 async function assertRebuilt(scene: Scene, edit: Edit, options: Parameters<Scene["up"]>[1]): Promise<void> {
@@ -62,6 +68,22 @@ describeScenes("a changed host key at a dead node's address", __filename, [
             },
         })),
     ),
+    {
+        title: "is confirmed by the advised change of `triggers` even if the old node still runs",
+        start: {
+            ...PLAIN,
+            ...atElasticIp("old"),
+            beforeAdoption: ({ sim }) => void sim.addLoadBalancer(ELASTIC_IP, ["w1"]),
+        },
+        async play(scene) {
+            scene.sim.addLoadBalancer(ELASTIC_IP, ["w2"]);
+            assert.match(await scene.tryUp({}, REFRESH), /is alive[^]*change `triggers`/);
+            const edit = atElasticIp("new");
+            assert.equal(await scene.preview(edit), "");
+            await scene.up(edit);
+            assert.deepEqual([scene.usable, scene.erased], [["c1", "c2", "c3", "w2"], []]);
+        },
+    },
     {
         title: "is skipped in `cluster.controllers` by a targeted worker and by a join token",
         start: { ...COMPONENTS, balancer: "nlb" },

@@ -33,8 +33,9 @@ export class Announcements {
         if (before !== after) this.add(before, REMOVAL);
     }
 
-    addDelete(address: unknown): void {
-        this.add(this.resolve(address), REMOVAL);
+    /** The node keeps its peer address even if its `host`, such as an elastic IP, leads to another machine by now. */
+    addDelete({ host, peerAddress }: Readonly<Record<string, unknown>> = {}): void {
+        for (const address of [host, peerAddress]) this.add(this.resolve(address), REMOVAL);
     }
 
     /** The adoption of a running node that the provider did not install announces nothing. */

@@ -190,7 +190,7 @@ export class Stack {
             const { host } = stored.outs;
             const declared = command.isTargeted(name) ? program.get(name)?.["host"] : host;
             if (!this.replaced.has(stored)) announcements.addStored(name, host, declared);
-            else if (command.isTargeted(name)) announcements.addDelete(host);
+            else if (command.isTargeted(name)) announcements.addDelete(stored.outs);
         }
     }
 
@@ -383,7 +383,7 @@ export class Stack {
             after = await command.runStep(() => {
                 if (method === "create") this.pendingCreates.add(step);
                 if (method === "create") command.announcements.addCreate(goal?.inputs["host"]);
-                if (method === "delete") command.announcements.addDelete(before?.outs["host"]);
+                if (method === "delete") command.announcements.addDelete(before?.outs);
                 return action();
             });
         } catch (thrown) {
