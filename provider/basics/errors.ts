@@ -101,14 +101,14 @@ export function isFailure<Kind extends FailureKind>(
     return error instanceof MkeError && (kinds.length === 0 || kinds.flat().some((kind) => kind === error.kind));
 }
 
-/** Awaits `call`. A failure of one of these kinds is an answer, which `answer` converts. Any other error propagates. */
+/** Awaits `call`. `answer` converts a failure of these kinds, or every failure for "any". Other errors propagate. */
 export function recover<T, U>(
     call: Promise<T>,
-    kinds: readonly FailureKind[],
+    kinds: readonly FailureKind[] | "any",
     answer: (error: MkeError) => U | Promise<U>,
 ): Promise<T | U> {
     return call.catch((error: unknown) => {
-        if (!isFailure(error, kinds)) throw error;
+        if (!isFailure(error) || (kinds !== "any" && !kinds.includes(error.kind))) throw error;
         return answer(error);
     });
 }

@@ -14,7 +14,7 @@
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { formatMicroTime } from "../adapters/kube/parse";
 import { requireEngine } from "../basics/engine";
-import { isFailure, MAY_PASS } from "../basics/errors";
+import { MAY_PASS, recover } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { ReadBatcher } from "../basics/read-batcher";
 import { HeldLease } from "./held-lease";
@@ -127,13 +127,10 @@ function computeWaitDeadline(result: AttemptResult, observer: LeaseObserver, tim
 }
 
 async function attemptCatchingRetryable(request: AcquireRequest, observer: LeaseObserver): Promise<AttemptResult> {
-    try {
-        return await takeIfNoConflict(request, observer);
-    } catch (error) {
-        if (!isFailure(error, MAY_PASS, "lock")) throw error;
+    return recover(takeIfNoConflict(request, observer), [...MAY_PASS, "lock"], (failure) => {
         observer.resetExpiryTimers();
-        return { failure: error };
-    }
+        return { failure };
+    });
 }
 
 async function takeIfNoConflict(request: AcquireRequest, observer: LeaseObserver): Promise<AttemptResult> {

@@ -6,7 +6,7 @@
  * a later run what to finish or roll back.
  */
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { isFailure, LockError, reasonOf } from "../basics/errors";
+import { LockError, reasonOf, recover } from "../basics/errors";
 import type { OperationRecord } from "../model/host";
 import type { Log } from "../basics/log";
 import { isFree } from "./leases";
@@ -253,13 +253,8 @@ export class HeldLease implements HeldLock {
     }
 
     private async isStillHeld(): Promise<boolean> {
-        try {
-            await this.reload();
-            return true;
-        } catch (error) {
-            if (isFailure(error, "lock")) return false;
-            throw error;
-        }
+        const reloaded = this.reload().then(() => true);
+        return recover(reloaded, ["lock"], () => false);
     }
 
     private lockError(what: string): LockError {

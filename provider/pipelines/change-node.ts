@@ -14,7 +14,7 @@
  * - `repair`: the action that corrects the node's drift, such as "start" for a stopped k0s service.
  * - `isResumed`: an earlier run changed the node, and the node has not passed its health checks since.
  */
-import { isFailure, REFUSAL } from "../basics/errors";
+import { recover, REFUSAL } from "../basics/errors";
 import { findFailingProcesses } from "../decide/host/processes";
 import { isNodeWorking } from "../decide/repair/repair-plan";
 import { type UpdateStep, causesDisruption, hasChange } from "../decide/rollout/change-sequence";
@@ -238,12 +238,10 @@ const verifyLastChange = pipeline(
  * to, uncordons the node with its old settings. The maintenance stays recorded as unfinished.
  */
 async function returnToServiceIfRefused(operation: HostOperation, run: () => Promise<void>): Promise<void> {
-    try {
-        await run();
-    } catch (error) {
-        if (isFailure(error, REFUSAL)) await verifyAndReturnToService(operation);
+    await recover(run(), REFUSAL, async (error) => {
+        await verifyAndReturnToService(operation);
         throw error;
-    }
+    });
 }
 
 const verifyAndReturnToService = pipeline((_: HostOperation) => [

@@ -10,7 +10,7 @@
  */
 import type { HostView } from "../adapters/host";
 import { settleAll } from "../basics/settle-all";
-import { isFailure, reasonOf, RefusedError } from "../basics/errors";
+import { reasonOf, recover, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
 import type { UpgradePreparation } from "../decide/join/early-copy";
@@ -178,10 +178,7 @@ const distributeImageBundles = pipeline(
 
 /** Rethrows a failure as a `RefusedError`, which callers neither retry nor mistake for an unreachable cluster. */
 async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void>): Promise<void> {
-    try {
-        await run();
-    } catch (error) {
-        if (!isFailure(error)) throw error;
+    await recover(run(), "any", (error) => {
         throw new RefusedError({
             ...error.details,
             host: target.address,
@@ -189,7 +186,7 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
             topic: "upgrade-refused",
             cause: error,
         });
-    }
+    });
 }
 
 /**
@@ -205,8 +202,7 @@ function runOnDependents(
 ): Steps<unknown> {
     const queue = new Queue(PARALLEL_COPIES);
     const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
-        pipeline<HostContext>(() => change && steps(change))(machine).catch((error: unknown) => {
-            if (!isFailure(error)) throw error;
+        recover(pipeline<HostContext>(() => change && steps(change))(machine), "any", (error) => {
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Log each refusal, because only the first one reaches the user as an error.
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");

@@ -6,7 +6,7 @@
 import { adviceToPaste } from "../basics/message";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
-import { type Effect, isFailure, type MkeError, reasonOf } from "../basics/errors";
+import { type Effect, isFailure, type MkeError, reasonOf, recover } from "../basics/errors";
 import { describeAttachmentError, isControllerOf, selectFailedAttachments } from "../decide/workloads/attached-volumes";
 import { MOUNT_ATTEMPT_MS, selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
@@ -175,11 +175,8 @@ const putBack = loggedStage(
         });
         const serves = (workload: ObservedWorkload): boolean => servingPods(workload, kube.now()).length > 0;
         // This wait changes nothing, so after Ctrl-C or an error, the latest observation is reported.
-        await waitUntil(serves, { deadline: Deadline.afterSeconds(SERVE_SECONDS), isReversible: true }).catch(
-            (error: unknown) => {
-                if (!isFailure(error)) throw error;
-            },
-        );
+        const wait = waitUntil(serves, { deadline: Deadline.afterSeconds(SERVE_SECONDS), isReversible: true });
+        await recover(wait, "any", () => undefined);
 
         const sentences = stuck.map(({ problem, workload: before }, index) => {
             const workload = workloads[index] ?? before;

@@ -11,7 +11,7 @@ import { COMMAND_LOCK_PATH, type CommandResult, type Host } from "../adapters/ho
 import { beginChange } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { type Advice, adviceText, CommandError, isFailure, nothingChangedNote } from "../basics/errors";
+import { type Advice, adviceText, CommandError, nothingChangedNote, recover } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/options/secrets";
@@ -144,10 +144,8 @@ async function runHook(context: HookContext, hook: Hook, deadline: Deadline): Pr
     };
     const storedCommands = context.inputs.hooks[hook] ?? [];
     const currentCommands = context.currentHooks?.[hook];
-    try {
-        return await runCommands(context, storedCommands, errorContext, deadline);
-    } catch (error) {
-        if (!isFailure(error, "command-failed") || currentCommands === undefined) throw error;
+    return recover(runCommands(context, storedCommands, errorContext, deadline), ["command-failed"], (error) => {
+        if (currentCommands === undefined) throw error;
         if (isDeepStrictEqual(currentCommands, storedCommands)) throw error.withAddedAdvice(COMPONENT_ADVICE);
         context.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
         const retryDeadline = Deadline.afterSeconds(context.inputs.timeouts.hook, "timeouts.hook");
@@ -158,7 +156,7 @@ async function runHook(context: HookContext, hook: Hook, deadline: Deadline): Pr
             { ...errorContext, advice: RERUN_ADVICE },
             retryDeadline,
         );
-    }
+    });
 }
 
 /** How errors refer to a list of commands. */
@@ -183,10 +181,9 @@ export async function runCommands(
     const errorDetails = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
         const name = `${commandsInput}[${index}]`;
-        const { exitCode, output } = await unlessInterrupted(`${target.address} ${name}`, () =>
-            runExclusively(target, command, { stage, deadline }),
-        ).catch((error: unknown) => {
-            if (!isFailure(error, "timeout")) throw error;
+        const run = (): Promise<CommandResult> => runExclusively(target, command, { stage, deadline });
+        const result = unlessInterrupted(`${target.address} ${name}`, run);
+        const { exitCode, output } = await recover(result, ["timeout"], () => {
             throw new CommandError({ ...errorDetails, what: `${name} did not finish within \`${timeoutInput}\`` });
         });
         const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);

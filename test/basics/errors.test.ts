@@ -102,6 +102,12 @@ describe("the kind of a failure", () => {
             await assert.rejects(answer(error), error);
     });
 
+    it('lets `recover` answer for every failure with "any", but not for a bug', async () => {
+        const answer = (error: Error): Promise<string> => recover(Promise.reject(error), "any", ({ kind }) => kind);
+        assert.equal(await answer(new LockError(details)), "lock");
+        await assert.rejects(answer(new TypeError("a bug")), TypeError);
+    });
+
     it("is always `host-key` for a host key mismatch", () => {
         const said = { ...details, kind: "no-response" };
         assert.equal(new HostKeyError(said).kind, "host-key");

@@ -8,7 +8,7 @@
  */
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
-import { isFailure } from "../../basics/errors";
+import { recover } from "../../basics/errors";
 import { selectNodeLocalBalancer } from "../../decide/host/architecture";
 import {
     type BootstrapDecision,
@@ -43,11 +43,9 @@ export async function bootstrapIfTicketMatches(
     node: ManagedNode,
     prefetch: Prefetch,
 ): Promise<KnownNode | undefined> {
-    return attemptBootstrap(ticket, node, prefetch).catch((error: unknown) => {
-        // If the host changed after it was probed, nothing has been installed yet, so plan once more.
-        if (!isFailure(error, "host-changed")) throw error;
-        return attemptBootstrap(ticket, node, prefetch);
-    });
+    const attempt = (): Promise<KnownNode | undefined> => attemptBootstrap(ticket, node, prefetch);
+    // If the host changed after it was probed, nothing has been installed yet, so plan once more.
+    return recover(attempt(), ["host-changed"], attempt);
 }
 
 async function attemptBootstrap(

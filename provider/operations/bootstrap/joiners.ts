@@ -3,7 +3,7 @@
  * and w1. An unsuitable host then fails the run before the cluster exists. These checks change nothing.
  */
 import { Deadline } from "../../basics/deadline";
-import { isFailure } from "../../basics/errors";
+import { recover } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import type { BootstrapPlan } from "../../decide/join/bootstrap";
 import { isUnclaimed } from "../../decide/identity/unclaimed-host";
@@ -109,13 +109,9 @@ async function checkJoinerPorts(firstController: PlannedNode, joiners: readonly 
     const queue = new Queue(PARALLEL_HOSTS);
     const checkPorts = async (joiner: Joiner): Promise<JoinRefusals> => {
         const paths = pathsToFirstController({ ...joiner, peerAddress: addressOfNode(joiner) }, firstController);
-        const blockedPaths = await describeClosedPaths(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch(
-            (error: unknown) => {
-                // Ignore a host that has become unreachable. Its join repeats this check.
-                if (isFailure(error)) return [];
-                throw error;
-            },
-        );
+        const check = describeClosedPaths(paths, Deadline.afterSeconds(CHECK_SECONDS));
+        // Ignore a host that has become unreachable. Its join repeats this check.
+        const blockedPaths = await recover(check, "any", () => []);
         if (blockedPaths.length === 0) return [];
         return [[joiner.host.address, { ...refuse(blockedPaths.join("; "), []), advice: OPEN_PORTS_ADVICE }]];
     };

@@ -3,7 +3,7 @@ import { servesTls } from "../../adapters/host/serves-tls";
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
-import { isFailure, reasonOf, UNOBSERVED } from "../../basics/errors";
+import { reasonOf, recover, UNOBSERVED } from "../../basics/errors";
 import type { HostOpener } from "../../cluster/shared-controller";
 import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/join/bootstrap";
 import { formatHostPort } from "../../model/addresses";
@@ -58,12 +58,8 @@ export async function surveyForCluster(
 }
 
 export async function tryProbeHost(host: HostView, inputs: NodeInputs, seconds?: number): Promise<SurveyedHost> {
-    try {
-        return await probeTarget(host, { inputs, state: {} }, seconds);
-    } catch (error) {
-        if (!isFailure(error, UNOBSERVED)) throw error;
-        return { address: host.address, unreachable: reasonOf(error) };
-    }
+    const probe = probeTarget(host, { inputs, state: {} }, seconds);
+    return recover(probe, UNOBSERVED, (error) => ({ address: host.address, unreachable: reasonOf(error) }));
 }
 
 async function probeExternalAddress(sourceHost: HostView, { k0sConfig }: NodeInputs): Promise<string | undefined> {

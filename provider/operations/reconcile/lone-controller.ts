@@ -1,6 +1,6 @@
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { isFailure, type MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { type MkeError, reasonOf, recover, RefusedError } from "../../basics/errors";
 import { repairAdviceOf } from "../../cluster/no-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
@@ -61,11 +61,9 @@ const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,
     async (_: HostContext, node: ManagedNode, deadline: Deadline) => {
+        const connect = (): Promise<PollResult<true>> => withSession(node, () => ({ done: true }) as const);
         const poll = (): Promise<PollResult<true>> =>
-            withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
-                if (isFailure(error, "lone-controller")) return { pendingReason: reasonOf(error) };
-                throw error;
-            });
+            recover(connect(), ["lone-controller"], (error) => ({ pendingReason: reasonOf(error) }));
         await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, poll });
     },
 );

@@ -1,6 +1,6 @@
 /** Opens the hosts of nodes other than the operation's own. */
 import type { HostView } from "../../adapters/host";
-import { isFailure, reasonOf, RefusedError } from "../../basics/errors";
+import { reasonOf, recover, RefusedError } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../decide/host/names";
 import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/join/early-copy";
@@ -41,12 +41,8 @@ export async function tryConnectAndProbe(
 ): Promise<HostContext | SkippedPreparation> {
     if (risksLeakingCredentials(inputs))
         return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };
-    return openOtherHost({ inputs, state: { hostKey: run && pinnedKeyAt(run, inputs.host) } }, expected, seconds).catch(
-        (error: unknown) => {
-            if (!isFailure(error)) throw error;
-            return { skipped: reasonOf(error) };
-        },
-    );
+    const node = { inputs, state: { hostKey: run && pinnedKeyAt(run, inputs.host) } };
+    return recover(openOtherHost(node, expected, seconds), "any", (error) => ({ skipped: reasonOf(error) }));
 }
 
 /**

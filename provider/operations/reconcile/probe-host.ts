@@ -35,13 +35,10 @@ export async function probeHost(
     seconds: number,
     timeoutInput?: string,
 ): Promise<ProbeResult> {
-    try {
-        const timeoutName = seconds === inputs.timeouts.connect ? "timeouts.connect" : timeoutInput;
-        return { host: await withProgressLog(log, PROBE_STAGE, Deadline.afterSeconds(seconds, timeoutName), probe) };
-    } catch (error) {
-        if (isFailure(error, NO_CONNECTION)) return { failure: error };
-        throw error;
-    }
+    const timeoutName = seconds === inputs.timeouts.connect ? "timeouts.connect" : timeoutInput;
+    const deadline = Deadline.afterSeconds(seconds, timeoutName);
+    const result = withProgressLog(log, PROBE_STAGE, deadline, probe).then((host) => ({ host }));
+    return recover(result, NO_CONNECTION, (failure) => ({ failure }));
 }
 
 /**

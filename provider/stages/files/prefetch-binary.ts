@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import type { HostContext } from "../operation";
 import { stageValue, stage } from "../stage";
 import { type BinarySource, copyBinaryFrom, transferBinary, type BinaryTarget } from "./stage-binary";
@@ -23,13 +23,11 @@ export const prefetchBinary = stage(
     ({ timeouts }) => timeouts.binary,
     async (operation: PrefetchOperation, source: BinarySource, deadline: Deadline) => {
         const path = prefetchPath(operation.inputs);
-        try {
-            const copyFromController = (): Promise<string> => copyBinaryFrom(source, operation, path, deadline);
-            const sourceDescription = await transferBinary(operation, path, deadline, copyFromController);
-            return stageValue<string | undefined>(path, sourceDescription);
-        } catch (error) {
-            if (!isFailure(error)) throw error;
-            return stageValue<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);
-        }
+        const copyFromController = (): Promise<string> => copyBinaryFrom(source, operation, path, deadline);
+        const transfer = transferBinary(operation, path, deadline, copyFromController);
+        const copied = transfer.then((sourceDescription) => stageValue<string | undefined>(path, sourceDescription));
+        return recover(copied, "any", (error) =>
+            stageValue<string | undefined>(undefined, `skipped: ${reasonOf(error)}`),
+        );
     },
 );

@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { hasRoomForEarlyCopy } from "../../decide/join/early-copy";
 import { desiredSha256 } from "../../model/options/files";
@@ -30,10 +30,7 @@ export const prefetchBundles = stage(
     STAGE,
     ({ timeouts }) => timeouts.files,
     (machine: PrefetchTarget, createdPaths: PrefetchedPaths, deadline: Deadline) =>
-        copyMissingBundles(machine, createdPaths, deadline).catch((error: unknown) => {
-            if (!isFailure(error)) throw error;
-            return `skipped: ${reasonOf(error)}`;
-        }),
+        recover(copyMissingBundles(machine, createdPaths, deadline), "any", (error) => `skipped: ${reasonOf(error)}`),
 );
 
 async function copyMissingBundles(

@@ -8,7 +8,7 @@
 import { existsSync } from "node:fs";
 import { formatMessage } from "../../basics/message";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, messageOf } from "../../basics/errors";
+import { isFailure, messageOf, recover } from "../../basics/errors";
 import { canReuseBackupForJoins, isBackupCurrent } from "../../decide/backups/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/recovery/backups";
 import { newBundleChecksums } from "../../model/machine/image-bundles";
@@ -79,12 +79,10 @@ const takePostOperationBackup = onlyIf(
 
 /** Backs up the cluster after the change (MKE 4 "Post-operation backup"). A failure only logs a warning. */
 export const backUpAfter = action(async (operation: Operation, change: Change) => {
-    try {
-        await takePostOperationBackup(operation, change);
-    } catch (error) {
-        if (!isFailure(error) || isFailure(error, "engine-gone")) throw error;
+    await recover(takePostOperationBackup(operation, change), "any", (error) => {
+        if (isFailure(error, "engine-gone")) throw error;
         operation.log.warn(formatMessage({ what: "the post-operation backup failed", evidence: messageOf(error) }));
-    }
+    });
 }, takePostOperationBackup.titles);
 
 function isBackupEnabled({ inputs }: Operation, _: Change): boolean {

@@ -5,7 +5,7 @@
  * - its Leases.
  */
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { isFailure, RefusedError } from "../../basics/errors";
+import { isFailure, recover, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
@@ -120,9 +120,7 @@ async function triggerK0sReconcile(
     if (memberId === undefined) return;
     await heldLock.assertHeld();
     const annotations = { [LEFT_ANNOTATION]: memberIdToHex(memberId) };
-    await cluster.kube.patchEtcdMember(name, uid, { annotations }).catch((error: unknown) => {
-        if (!isFailure(error)) throw error;
-    });
+    await recover(cluster.kube.patchEtcdMember(name, uid, { annotations }), "any", () => undefined);
 }
 
 /**

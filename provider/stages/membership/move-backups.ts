@@ -8,7 +8,7 @@ import type { Host } from "../../adapters/host";
 import type { FileFacts } from "../../adapters/host/host-assets";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, type MkeError, reasonOf } from "../../basics/errors";
+import { type MkeError, reasonOf, recover } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
 import { retryingTransfer } from "../../basics/retry";
 import { formatCount, formatMiB, shortList } from "../../basics/text";
@@ -71,10 +71,7 @@ async function moveAll(operation: HostOperation, reasons: Set<string>, deadline:
         const countBefore = remaining.size;
         for (const backup of remaining) {
             const parts = files.filter(({ path }) => backupOf(path) === backup);
-            const obstacle = await moveFiles(parts, target, heir, deadline).catch((error: unknown) => {
-                if (!isFailure(error)) throw error;
-                return reasonOf(error);
-            });
+            const obstacle = await recover(moveFiles(parts, target, heir, deadline), "any", reasonOf);
             if (obstacle === undefined) remaining.delete(backup);
             else reasons.add(obstacle);
         }

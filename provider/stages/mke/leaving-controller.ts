@@ -1,7 +1,7 @@
 /** Accounts for the work that MKE's own services do on a controller, before that controller stops or leaves. */
 import { checkOrWarn } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import { describeBackupLoss, reportsDefragmentation } from "../../decide/mke/mke-state";
 import { ETCD_MAINTENANCE_PATH } from "../membership/etcd-maintenance";
 import { hasMke, type HostOperation, type Operation } from "../operation";
@@ -47,13 +47,10 @@ const waitUntilDefragmented = loggedStage(
 
 /** A broken maintenance service must not block its controller's replacement. The members' health is checked anyway. */
 async function isDefragmenting({ target, log }: HostOperation): Promise<boolean> {
-    try {
-        return await target.assets.isDefragmenting(ETCD_MAINTENANCE_PATH, commandDeadline());
-    } catch (error) {
-        if (!isFailure(error)) throw error;
+    return recover(target.assets.isDefragmenting(ETCD_MAINTENANCE_PATH, commandDeadline()), "any", (error) => {
         log.warn(`could not check whether MKE is defragmenting etcd: ${reasonOf(error)}`);
         return false;
-    }
+    });
 }
 
 export async function warnOfScheduledBackups({ cluster, inputs, log }: Operation): Promise<void> {

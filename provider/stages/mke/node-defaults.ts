@@ -1,6 +1,6 @@
 import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import {
     defaultProfile,
     type MkeDefaults,
@@ -59,8 +59,7 @@ export async function warnOfMissingDefaults(
     context: Context & Pick<HostOperation, "hostFacts" | "nodeName" | "log">,
 ): Promise<void> {
     const { hostFacts, clusterFacts, nodeName, log } = context;
-    const defaults = await readMkeDefaults(context, readMkeFactsCached).catch((error: unknown) => {
-        if (!isFailure(error)) throw error;
+    const defaults = await recover(readMkeDefaults(context, readMkeFactsCached), "any", (error) => {
         log.line(`could not compare the node's settings with MkeConfig: ${reasonOf(error)}`);
         return undefined;
     });

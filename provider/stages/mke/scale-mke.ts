@@ -12,7 +12,7 @@ import {
     describePendingRollouts,
 } from "../../decide/mke/mke-state";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { isFailure } from "../../basics/errors";
+import { isFailure, recover } from "../../basics/errors";
 import { ADDONS_STABLE_MS } from "../timing";
 import type { Operation } from "../operation";
 import { mkeHostInputsOf } from "./host-inputs";
@@ -131,10 +131,8 @@ async function readWorkloads({ cluster }: Operation): Promise<readonly WorkloadO
 }
 
 async function warnOnFailure(body: () => Promise<string>): Promise<Outcome> {
-    try {
-        return await body();
-    } catch (error) {
-        if (!isFailure(error) || isFailure(error, "engine-gone")) throw error;
+    return recover(body(), "any", (error) => {
+        if (isFailure(error, "engine-gone")) throw error;
         return withWarning(`incomplete, continuing: ${error.details.what}`);
-    }
+    });
 }

@@ -1,6 +1,6 @@
 import { planHostAddition, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { API_ERROR, type Effect, isFailure, nothingChangedNote, RefusedError } from "../../basics/errors";
+import { API_ERROR, type Effect, nothingChangedNote, recover, RefusedError } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { mkeHostInputsOf } from "./host-inputs";
 import { pollUntilReleaseReady } from "./scale-mke";
@@ -52,13 +52,10 @@ async function updateHostEntry(
     planHostsChange: HostsChangePlanner,
     deadline: Deadline,
 ): Promise<ConfigUpdate> {
-    try {
-        return await patchHostEntry(operation, planHostsChange, deadline);
-    } catch (error) {
-        if (!isFailure(error, API_ERROR)) throw error;
+    return recover(patchHostEntry(operation, planHostsChange, deadline), API_ERROR, async () => {
         await pollUntilReleaseReady(operation, planHostsChange, deadline);
         return patchHostEntry(operation, planHostsChange, deadline);
-    }
+    });
 }
 
 /**

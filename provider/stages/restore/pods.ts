@@ -4,7 +4,7 @@
  * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
  */
 import type { Deadline, PollResult } from "../../basics/deadline";
-import { isFailure } from "../../basics/errors";
+import { recover } from "../../basics/errors";
 import { describeNotReady } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
@@ -80,19 +80,8 @@ async function waitForPodsOnceReady(
 ): Promise<PollResult<Error | undefined>> {
     if (!node.ready && host.inputs.waitFor !== "registered") return { pendingReason: describeNotReady(node) };
     const wait = waitForPods(host, node, { stage: STAGE, deadline, retryAdvice: RETRY_ADVICE });
-    return { done: await catchFinalError(wait) };
-}
-
-/**
- * Returns a timeout or command error instead of throwing it, so that `pollRestoredCluster` does not retry it. Such
- * errors are final and name their cause.
- */
-async function catchFinalError(wait: Promise<void>): Promise<Error | undefined> {
-    try {
-        await wait;
-        return undefined;
-    } catch (error) {
-        if (isFailure(error, "timeout", "command-failed")) return error;
-        throw error;
-    }
+    // A timeout or command error is returned instead of thrown, so that `pollRestoredCluster` does not retry it. Such
+    // errors are final and name their cause.
+    const result = wait.then(() => ({ done: undefined }));
+    return recover(result, ["timeout", "command-failed"], (error) => ({ done: error }));
 }

@@ -1,7 +1,7 @@
 import type { Archive } from "../../adapters/backup/archive";
 import type { HostOpener } from "../../cluster/shared-controller";
 import { type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import type { RestorePlan } from "../../decide/backups/plan-restore";
 import type { InstallContext } from "../operation";
@@ -27,13 +27,9 @@ export function pollRestoredCluster<T>(
     // The connection goes through the restored controller itself.
     const controller = { candidates: [{ host, connection }], dataDir, k0sPath: k0s.installPath };
     const request = { ...controller, expectedCluster: { clusterId, caFingerprint }, openHost };
-    const poll = async (): Promise<PollResult<T>> => {
-        try {
-            return await withCluster(request, deadline, action);
-        } catch (error) {
-            if (isFailure(error)) return { pendingReason: error.evidence || reasonOf(error) };
-            throw error;
-        }
-    };
+    const poll = (): Promise<PollResult<T>> =>
+        recover(withCluster(request, deadline, action), "any", (error) => ({
+            pendingReason: error.evidence || reasonOf(error),
+        }));
     return waitFor({ stage, host, deadline, poll, maxInterval: 2000, advice });
 }

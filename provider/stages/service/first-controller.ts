@@ -12,7 +12,7 @@ import { adviceToPaste, formatMessage } from "../../basics/message";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline, PollResult } from "../../basics/deadline";
-import { isFailure, reasonOf, RefusedError } from "../../basics/errors";
+import { reasonOf, recover, RefusedError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { joinRecordOf } from "../../decide/tasks/changes";
@@ -77,10 +77,8 @@ export const waitForCluster = loggedStage(
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<string>> => {
             await failIfCrashLooping(bootstrapNode, { stage: WAIT_STAGE, restarts: MAX_RESTARTS }, deadline);
-            return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
-                if (isFailure(error)) return { pendingReason: error.evidence || reasonOf(error) };
-                throw error;
-            });
+            const read = readClusterId(bootstrapNode, deadline);
+            return recover(read, "any", (error) => ({ pendingReason: error.evidence || reasonOf(error) }));
         };
         const advice = (): string =>
             "Check `journalctl -u k0scontroller` on the host, correct the inputs, and run `pulumi up` again.";

@@ -5,7 +5,7 @@ import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard"
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { clusterFlagsOf } from "../../decide/join/cluster-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { isFailure, messageOf } from "../../basics/errors";
+import { messageOf, recover } from "../../basics/errors";
 import { flagNames } from "../../model/machine/flags";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
@@ -60,14 +60,11 @@ async function revokeTokenWithRetries(operation: HostOperation, tokenId: string,
         host: operation.cluster.helperController.address,
         deadline,
         isUninterruptible: true,
-        poll: async () => {
-            try {
-                await revokeJoinToken(operation, tokenId, deadline);
-                return { done: true };
-            } catch (error) {
-                if (isFailure(error, "command-failed")) return { pendingReason: error.evidence || error.message };
-                throw error;
-            }
+        poll: () => {
+            const revoked = revokeJoinToken(operation, tokenId, deadline).then(() => ({ done: true }) as const);
+            return recover(revoked, ["command-failed"], (error) => ({
+                pendingReason: error.evidence || error.message,
+            }));
         },
     });
 }
@@ -100,12 +97,9 @@ export async function runK0sInstall(
     flags: readonly string[],
     deadline: Deadline,
 ): Promise<void> {
-    try {
-        await target.installService(inputs.k0s.installPath, kind, flags, deadline);
-    } catch (error) {
-        if (!isFailure(error, "command-failed")) throw error;
+    await recover(target.installService(inputs.k0s.installPath, kind, flags, deadline), ["command-failed"], (error) => {
         throw error.withDetails({ evidence: redactUserValues(error.evidence, inputs) });
-    }
+    });
 }
 
 export async function writeJoinGuard(

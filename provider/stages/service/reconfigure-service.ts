@@ -12,7 +12,7 @@ import { mayRestart } from "../../decide/rollout/restart";
 import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
-import { ApiError, isFailure, recover, RefusedError } from "../../basics/errors";
+import { ApiError, recover, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
@@ -119,12 +119,10 @@ export async function restoreAndRestart(
 ): Promise<void> {
     // The first attempt resets the write watch, which tells whether this controller still votes.
     const beforeRestore = { ...host, progress: { ...host.progress } };
-    try {
+    await recover(restorePreviousFiles(host, settings), ["dropped"], async (error) => {
+        if (!(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
         await restorePreviousFiles(host, settings);
-    } catch (error) {
-        if (!isFailure(error, "dropped") || !(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
-        await restorePreviousFiles(host, settings);
-    }
+    });
 }
 
 /**

@@ -1,5 +1,5 @@
 import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
-import { adviceText, CommandError, isFailure, TimeoutError } from "../../basics/errors";
+import { adviceText, CommandError, recover, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
@@ -71,10 +71,8 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         const summary = cause?.summary ?? (lastError && `last error: ${lastError}`);
         deadline.reportStatus(appendCause(status, summary, inputs));
     };
-    try {
-        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(reportProgress), poll });
-    } catch (error) {
-        if (!isFailure(error, "timeout")) throw error;
+    const result = waitFor({ ...wait, host: target.address, deadline: deadline.withListener(reportProgress), poll });
+    return recover(result, ["timeout"], async (error) => {
         cause = await findCause(operation, readPods, cause);
         throw new TimeoutError({
             ...error.details,
@@ -82,7 +80,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
             evidence: formatEvidence(cause, inputs),
             advice: currentAdvice(),
         });
-    }
+    });
 }
 
 function appendCause(text: string, summary: string | undefined, inputs: NodeInputs): string {

@@ -5,7 +5,7 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { parseServiceArgs } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, RefusedError, UNOBSERVED } from "../../basics/errors";
+import { isFailure, recover, RefusedError, UNOBSERVED } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
@@ -206,11 +206,8 @@ export const validateSettings = stage(
 
 /** Returns the error output if `k0s install` rejects the settings. "Service already exists" counts as success. */
 async function captureInstallError(install: Promise<void>): Promise<string | undefined> {
-    try {
-        await install;
-        return undefined;
-    } catch (error) {
-        if (!isFailure(error, "command-failed")) throw error;
-        return SERVICE_EXISTS_ERROR.test(error.evidence) ? undefined : error.evidence;
-    }
+    const accepted = install.then(() => undefined);
+    return recover(accepted, ["command-failed"], ({ evidence }) =>
+        SERVICE_EXISTS_ERROR.test(evidence) ? undefined : evidence,
+    );
 }

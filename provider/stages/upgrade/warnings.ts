@@ -3,7 +3,7 @@ import { formatMessage } from "../../basics/message";
 import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { imageSettingsOf } from "../../adapters/k0s/images";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { reasonOf, recover } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import type { ClusterConnection } from "../../cluster/helper";
 import { readClusterWideConfig } from "../../cluster/startup-config";
@@ -70,13 +70,9 @@ export async function warnOfMissingImages(
 async function imagesWarning(machine: HostContext, to: string): Promise<string | undefined> {
     const binary = k0sPathIfContainerdRuns(machine);
     if (binary === undefined) return undefined;
-    try {
-        const { names } = await machine.target.assets.listImages(binary, [], commandDeadline());
-        return missingImagesWarning(names, to);
-    } catch (error) {
-        if (!isFailure(error)) throw error;
-        return `could not check the node's images: ${reasonOf(error)}`;
-    }
+    const images = machine.target.assets.listImages(binary, [], commandDeadline());
+    const warning = images.then(({ names }) => missingImagesWarning(names, to));
+    return recover(warning, "any", (error) => `could not check the node's images: ${reasonOf(error)}`);
 }
 
 /** k0s writes the sandbox image only into a containerd.toml that it manages. */
