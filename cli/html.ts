@@ -1,16 +1,10 @@
 import type { ClusterReport } from "../provider/inspect";
 import type { DryRunResult, HostReport, HostState } from "../provider/inspect/host-report";
 import type { Inspection } from "../provider/inspect/inspection";
+import { describeFaultTolerance } from "../provider/inspect/report";
 import { type Markup, markup, renderInlineCode } from "./markup";
 import { renderMemberDiagram } from "./member-diagram";
-import {
-    describeCondition,
-    describeFaultTolerance,
-    isCausedByClusterError,
-    listPlans,
-    formatOwner,
-    STATE_LABELS,
-} from "./text";
+import { describeCondition, isCausedByClusterError, listPlans, formatOwner, STATE_LABELS } from "./text";
 
 /** A self-contained page that can be sent, printed or read on a phone. */
 export function inspectionAsHtml(inspection: Inspection): string {

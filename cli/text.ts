@@ -7,10 +7,10 @@
  * - A "verdict" classifies the host's state in etcd.
  * - A "ghost" is an etcd member without a running controller.
  */
-import { documentPath } from "../provider/basics/docs-path";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import { type DryRunResult, etcdDrift, HOST_CONDITIONS, type HostReport } from "../provider/inspect/host-report";
 import { FIND_HELPER_STAGE, type Inspection } from "../provider/inspect/inspection";
+import { clusterHeadline, describeFaultTolerance, unhealthyVotersAdvice } from "../provider/inspect/report";
 
 /** Shared by the text and HTML reports. */
 export const STATE_LABELS: Readonly<Record<HostReport["state"], string>> = {
@@ -62,11 +62,8 @@ function formatHeadline(cluster: Inspection["clusters"][number]): string[] {
     const voters = [...cluster.members, ...cluster.ghosts].filter(({ role }) => role !== "learner");
     const unhealthyAddresses = voters.filter(({ healthy }) => !healthy).map(({ addresses }) => addresses[0]);
     if (unhealthyAddresses.length === 0) return [];
-    return [
-        `cluster: serving, with ${voters.length - unhealthyAddresses.length} of ${voters.length} etcd voters healthy; ${describeFaultTolerance(cluster)}`,
-        `Recover or replace ${unhealthyAddresses.join(", ")}: ${documentPath("guides/dead-machines.md")}`,
-        "",
-    ];
+    const counts = { voters: voters.length, healthy: voters.length - unhealthyAddresses.length };
+    return [clusterHeadline(counts), unhealthyVotersAdvice(unhealthyAddresses), ""];
 }
 
 const SERVICE_LABELS: Readonly<Record<NonNullable<HostReport["service"]>, string>> = {
@@ -184,10 +181,6 @@ function formatCluster(cluster: ClusterReport, shownNodes: readonly NodeReport[]
         ]),
         ...formatTable("problems", problems, (problem) => [problem]),
     ];
-}
-
-export function describeFaultTolerance({ canLoseController }: ClusterReport): string {
-    return `etcd ${canLoseController ? "keeps" : "loses"} quorum if one healthy controller fails`;
 }
 
 function memberRow({ id, name, addresses, role, healthy, k0sVersion }: MemberReport): string[] {

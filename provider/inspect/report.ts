@@ -12,6 +12,7 @@ import { parseOwner } from "../model/program/owner";
 import type { ClusterReport, MemberReport, NodeReport, Owner } from "../model/report";
 
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../model/report";
+export { clusterHeadline, describeFaultTolerance, unhealthyVotersAdvice } from "../decide/etcd/headline";
 
 /** Data for the report that `ClusterFacts` does not include. */
 export interface ExtraFacts {
