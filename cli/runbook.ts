@@ -13,12 +13,8 @@ import { firstLine } from "../provider/basics/text";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { RunbookTargets, TargetNode } from "../provider/inspect/runbook-targets";
 
-/** The runbook's two pages, docs/runbook.md and docs/errors.md, as one text. Links between them become plain anchors. */
 export function readRunbook(): string {
-    return ["runbook.md", "errors.md"]
-        .map((page) => readFileSync(join(__dirname, "..", "..", "docs", page), "utf8"))
-        .join("\n")
-        .replace(/\]\((runbook|errors)\.md#/g, "](#");
+    return readFileSync(join(__dirname, "..", "..", "docs", "runbook.md"), "utf8");
 }
 
 /** The section of the runbook, from its title to the next one. */

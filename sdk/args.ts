@@ -1,5 +1,5 @@
 /**
- * The public input types, also listed in `docs/inputs.md`. Unless stated otherwise, the provider's `check` enforces
+ * The public input types, also listed in `docs/reference.md`. Unless stated otherwise, the provider's `check` enforces
  * the constraints below during the preview, before any host is contacted.
  */
 import type { Input } from "@pulumi/pulumi";

@@ -14,7 +14,7 @@ export function refuseImport(name: string, opts: Options): void {
         what: `the node ${JSON.stringify(name)} has the option import, and dynamic resources cannot be imported`,
         advice:
             "Remove the option and run `pulumi up`: an existing node is adopted automatically " +
-            `(${documentPath("guides/adopting-a-cluster.md")}).`,
+            `(${documentPath("getting-started.md")}#adopting-a-cluster).`,
     });
 }
 

@@ -1,7 +1,7 @@
 import { documentPath } from "./docs-path";
 
 /** The sections of `docs/runbook.md` that errors link to. A test verifies that each exists. */
-const RUNBOOK_TOPICS = [
+export const TOPICS = [
     "member-on-wiped-host",
     "unhealthy-bystander",
     "ghost-member",
@@ -16,10 +16,6 @@ const RUNBOOK_TOPICS = [
     "lone-controller",
     "bootstrap-spent",
     "still-declared",
-] as const;
-
-/** The rarer ones, in `docs/errors.md`. */
-const REFERENCE_TOPICS = [
     "member-without-cr",
     "cr-status-never-written",
     "cr-status-stale",
@@ -49,12 +45,9 @@ const REFERENCE_TOPICS = [
     "kubernetes-provider",
 ] as const;
 
-export const TOPICS = [...RUNBOOK_TOPICS, ...REFERENCE_TOPICS] as const;
-
 export type Topic = (typeof TOPICS)[number];
 
 /** The last line of a message. */
 export function runbookLink(topic: Topic): string {
-    const page = RUNBOOK_TOPICS.some((other) => other === topic) ? "runbook.md" : "errors.md";
-    return `Runbook: ${documentPath(page)}#${topic}`;
+    return `Runbook: ${documentPath("runbook.md")}#${topic}`;
 }

@@ -43,7 +43,7 @@ import { UnsupportedStorageError } from "./storage";
 const NONE_USABLE = "none of the controllers can be used";
 const PIN_NEW_CA_ADVICE =
     "If you have replaced the cluster's CA, set `cluster.caFingerprint` to the new fingerprint and run `pulumi up`, before you remove " +
-    `any node: ${documentPath("guides/certificates.md")}#replacing-the-ca`;
+    `any node: ${documentPath("upgrades.md")}#replacing-the-ca`;
 
 /**
  * The target is the only remaining controller and is reachable by SSH, but its cluster cannot be queried. The error's
@@ -301,7 +301,7 @@ function missingClusterAdvice({ stack = "new" }: SearchContext): string {
     const listRunning = "add a running controller to `cluster.controllers`";
     const createFirst = adviceText([
         "The first controller must exist: create it with k0sctl or mkectl, list it in " +
-            `\`cluster.controllers\` and run \`pulumi up\` again (${documentPath("guides/first-controller.md")}).`,
+            `\`cluster.controllers\` and run \`pulumi up\` again (${documentPath("clusters.md")}#creating-a-cluster).`,
         "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it.",
     ]);
     if (stack === "new") return adviceText([createFirst, `If the cluster exists already, ${listRunning}.`]);
@@ -332,7 +332,7 @@ function otherControllerAdvice(
     const repairable = candidates.find(({ repairAdvice }) => repairAdvice !== undefined);
     if (repairable?.repairAdvice !== undefined) return `For ${repairable.host}: ${repairable.repairAdvice}`;
     const changed = candidates.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
-    const rotationAdvice = `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`;
+    const rotationAdvice = `After a change of keys: ${documentPath("security.md")}#rotating-keys.`;
     const isAboutCredentials = rejectAllLogins(candidates);
     const mayListLostHosts = mayBeLastController && candidates.some(({ hasNoSession }) => hasNoSession);
     return adviceText([

@@ -68,7 +68,7 @@ export interface Machine {
  *
  * **Warning: in-place updates of the machine bypass the node, and can hit all machines at once.** A new OpenStack image erases every
  * disk, etcd included; a new EC2 `instanceType` stops every instance. Add `replaceOnChanges` to `options` for inputs that erase the
- * disk and, on controllers, for inputs that restart the machine. See docs/guides/changing-machines.md.
+ * disk and, on controllers, for inputs that restart the machine. See docs/changing-nodes.md#changing-images-and-sizes.
  */
 export type MakeMachine = (name: string, options: MachineOptions, key: string) => Machine;
 

@@ -432,7 +432,7 @@ describe("finding a helper controller", () => {
                     assert.match(error.message, /^finding a usable controller on 10\.0\.0\.2: .*no cluster behind/);
                     assert.match(
                         error.message,
-                        /The first controller must exist: .*k0sctl or mkectl.*first-controller\.md/,
+                        /The first controller must exist: .*k0sctl or mkectl.*clusters\.md#creating-a-cluster/,
                     );
                     return true;
                 },

@@ -1,18 +1,16 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { after, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { HostReport } from "../../provider/inspect/host-report";
 import { hostsFromFile } from "../../sdk";
 import { HostsFolder } from "../cli/command";
 import { newSshKey } from "../world/support/ssh-key";
-import { root } from "../world/support/root";
-import { blocksOf, programsOf } from "./blocks";
+import { blocksOf, programsOf, readPage } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
 const PAGE = "docs/cli.md";
-const FILES_PAGE = "docs/hosts-files.md";
+const FILES_PAGE = "docs/cli.md#hosts-files";
 
 /** The compiler asks for each field. */
 const FIELDS: Readonly<Record<keyof HostReport, true>> = {
@@ -39,7 +37,7 @@ const FIELDS: Readonly<Record<keyof HostReport, true>> = {
     ...{ create: true, update: true, delete: true },
 };
 
-describe("docs/cli.md and docs/hosts-files.md", function () {
+describe(PAGE, function () {
     this.timeout("2m");
     const folder = new HostsFolder();
     after(() => folder.remove());
@@ -67,8 +65,7 @@ describe("docs/cli.md and docs/hosts-files.md", function () {
     });
 
     it("describes each field of a host in the answer as JSON", () => {
-        const text = readFileSync(join(root, PAGE), "utf8");
-        const section = text.slice(text.indexOf("### `--json`"), text.indexOf("### `--html`"));
+        const section = readPage(`${PAGE}#--json`);
         const known = Object.keys(FIELDS).filter((name) => !section.includes(`\`${name}\``));
         assert.deepEqual(known, []);
     });

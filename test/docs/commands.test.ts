@@ -25,7 +25,7 @@ describe("the commands that people are told to run", () => {
 
     it("are read from blocks whole, without their comments", () => {
         assert.ok(commandsOf(".github/CONTRIBUTING.md").includes("npm run bench"));
-        const continued = commandsOf("docs/guides/drift-in-ci.md").filter((command) => command.includes("\n"));
+        const continued = commandsOf("docs/previews.md#drift-in-ci").filter((command) => command.includes("\n"));
         assert.equal(continued.length, 1);
     });
 });

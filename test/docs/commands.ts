@@ -28,7 +28,7 @@ const README_IN_LAB = cannot("it needs lab machines", {
     file: "test/world/lab/readme.test.ts",
     words: 'blocksOf("README.md"',
 });
-const DRIFT = e2e("examples/guides", 'commandsOf("drift-in-ci.md")');
+const DRIFT = e2e("examples/guides", "commandsOf(DRIFT)");
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
 const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
 const ADOPTING = e2e("examples/adopting-guide", "await engine.up(programOf(scene))");
@@ -74,7 +74,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npm run check", ci("npm run check")],
         ["npm run docs", ci("one npm run docs")],
     ],
-    "docs/guides/adopting-a-cluster.md": [
+    "docs/getting-started.md": [
         [`k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}{"\\n"}'`, cannot(MACHINE)],
         ["k0s kubectl get nodes -o wide", cannot(MACHINE)],
         ["pulumi up", cannot(MACHINES, ADOPTING)],
@@ -95,71 +95,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi stack init prod", FROM_EMPTY_FOLDER],
         ["pulumi up", FROM_EMPTY_FOLDER],
     ],
-    "docs/guides/changing-machines.md": [
-        ["kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", cannot(MACHINE)],
-        ["pulumi config set workerType-a m6i.4xlarge", cannot(MACHINES, example("clouds", '"mke:workerType-a"'))],
-        ["pulumi up", cannot(MACHINES, example("clouds", "cloud.disrupted"))],
-        ["kubectl wait --for=condition=Ready node/NODE --timeout=10m && kubectl uncordon NODE", cannot(MACHINE)],
-    ],
-    "docs/guides/components.md": [
-        [
-            "pulumi preview",
-            cannot(
-                MACHINES,
-                e2e("lifecycle/components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }"),
-            ),
-        ],
-        ["pulumi up", cannot(MACHINES, e2e("lifecycle/components", "await engine.up(moved)"))],
-    ],
-    "docs/guides/dead-machines.md": [
-        [
-            "PULUMI_MKE_REMOVE_UNREACHABLE=10.0.1.12,10.0.2.7 pulumi up",
-            cannot(MACHINES, e2e("dead-nodes/dead-machines", "await asAdvised(")),
-        ],
-    ],
-    "docs/guides/destroying.md": [
-        ["npm ci", ci("npm ci")],
-        [
-            "pulumi destroy --target 'urn:pulumi:prod::infra::pulumi-nodejs:dynamic/mke:WorkerNode::w1'",
-            e2e("examples/guides", 'commandsOf("destroying.md")'),
-        ],
-        ["pulumi up", cannot(MACHINES, e2e("lifecycle/life", 'onLastController: "reset"'))],
-        ["pulumi destroy", cannot(MACHINES, e2e("lifecycle/life", "engine.destroy()"))],
-    ],
-    "docs/guides/previews.md": [
-        ["PULUMI_MKE_PREVIEW=offline pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "offline"')],
-    ],
-    "docs/guides/drift-in-ci.md": [
-        ["npm ci", ci("npm ci")],
-        ["pulumi refresh --preview-only --non-interactive --expect-no-changes", DRIFT],
-        [
-            `pulumi stack export | jq -e '[.deployment.resources[]
-    | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,
-            DRIFT,
-        ],
-    ],
-    "docs/guides/first-controller.md": [
-        ["mkectl init > mke4.yaml", cannot("mkectl is not public")],
-        ["mkectl apply -f mke4.yaml", cannot("mkectl is not public")],
-        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE)],
-        [
-            "k0s install controller --enable-worker --config /etc/k0s/k0s.yaml",
-            cannot(MACHINE, { file: "test/world/lab/first-controller.sh", words: "k0s" }),
-        ],
-        ["k0s start", cannot(MACHINE)],
-        ["k0s status", cannot(MACHINE)],
-    ],
-    "docs/guides/other-languages.md": Object.entries({
-        'npm install "git+$REPO"': "npm install",
-        "pulumi install": "pulumi install",
-        "pulumi config set --secret privateKey < ~/.ssh/id_ed25519": "pulumi config set --secret privateKey",
-        [`pulumi config set controllers '["10.0.1.10", "10.0.1.11", "10.0.1.12"]'`]: "pulumi config set controllers",
-        "pulumi up": "pulumi up",
-    }).map(([command, words]) => [
-        command,
-        cannot("it needs Pulumi's host for Python", { file: "test/scenes/package/python.test.ts", words }),
-    ]),
-    "docs/guides/replacing-ec2-controllers.md": [
+    "docs/changing-nodes.md": [
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
         ["pulumi preview", cannot(MACHINES, e2e("lifecycle/life", "a preview in which nothing is known yet"))],
         ["pulumi up", cannot(MACHINES, e2e("replacement/replacement", "cloud: cloud.url, image"))],
@@ -167,7 +103,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up --replace URN", cannot(MACHINES, e2e("lifecycle/components", "{ replace: [instance] }"))],
         [
             `pulumi stack export | jq '.deployment.resources[] | select(.outputs.status == "joining") | {urn, initErrors}'`,
-            e2e("examples/guides", 'commandsOf("replacing-ec2-controllers.md")'),
+            e2e("examples/guides", 'commandsOf("docs/changing-nodes.md#after-a-failed-join")'),
         ],
         ["ssh root@10.0.1.12 journalctl -u k0scontroller -n 100 --no-pager", cannot(MACHINE)],
         ["pulumi cancel --yes", e2e("interrupted/killed", "await engine.cancel()")],
@@ -181,8 +117,75 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
             "pulumi up",
             cannot(MACHINES, e2e("replacement/fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }')),
         ],
+        [
+            "PULUMI_MKE_REMOVE_UNREACHABLE=10.0.1.12,10.0.2.7 pulumi up",
+            cannot(MACHINES, e2e("dead-nodes/dead-machines", "await asAdvised(")),
+        ],
+        ["kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", cannot(MACHINE)],
+        ["pulumi config set workerType-a m6i.4xlarge", cannot(MACHINES, example("clouds", '"mke:workerType-a"'))],
+        ["pulumi up", cannot(MACHINES, example("clouds", "cloud.disrupted"))],
+        ["kubectl wait --for=condition=Ready node/NODE --timeout=10m && kubectl uncordon NODE", cannot(MACHINE)],
+        ["npm ci", ci("npm ci")],
+        [
+            "pulumi destroy --target 'urn:pulumi:prod::infra::pulumi-nodejs:dynamic/mke:WorkerNode::w1'",
+            e2e("examples/guides", 'commandsOf("docs/changing-nodes.md#destroying")'),
+        ],
+        ["pulumi up", cannot(MACHINES, e2e("lifecycle/life", 'onLastController: "reset"'))],
+        ["pulumi destroy", cannot(MACHINES, e2e("lifecycle/life", "engine.destroy()"))],
     ],
-    "docs/guides/rotating-keys.md": [
+    "docs/previews.md": [
+        ["PULUMI_MKE_PREVIEW=offline pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "offline"')],
+        ["npm ci", ci("npm ci")],
+        ["pulumi refresh --preview-only --non-interactive --expect-no-changes", DRIFT],
+        [
+            `pulumi stack export | jq -e '[.deployment.resources[]
+    | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,
+            DRIFT,
+        ],
+    ],
+    "docs/clusters.md": [
+        ["mkectl init > mke4.yaml", cannot("mkectl is not public")],
+        ["mkectl apply -f mke4.yaml", cannot("mkectl is not public")],
+        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE)],
+        [
+            "k0s install controller --enable-worker --config /etc/k0s/k0s.yaml",
+            cannot(MACHINE, { file: "test/world/lab/first-controller.sh", words: "k0s" }),
+        ],
+        ["k0s start", cannot(MACHINE)],
+        ["k0s status", cannot(MACHINE)],
+        [
+            "pulumi preview",
+            cannot(
+                MACHINES,
+                e2e("lifecycle/components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }"),
+            ),
+        ],
+        ["pulumi up", cannot(MACHINES, e2e("lifecycle/components", "await engine.up(moved)"))],
+        ...Object.entries({
+            'npm install "git+$REPO"': "npm install",
+            "pulumi install": "pulumi install",
+            "pulumi config set --secret privateKey < ~/.ssh/id_ed25519": "pulumi config set --secret privateKey",
+            [`pulumi config set controllers '["10.0.1.10", "10.0.1.11", "10.0.1.12"]'`]:
+                "pulumi config set controllers",
+            "pulumi up": "pulumi up",
+        }).map(
+            ([command, words]) =>
+                [
+                    command,
+                    cannot("it needs Pulumi's host for Python", { file: "test/scenes/package/python.test.ts", words }),
+                ] as const,
+        ),
+    ],
+    "docs/upgrades.md": [
+        [
+            "k0s kubectl apply -f plan.yaml",
+            cannot(MACHINE, { file: OTHERS_AT_WORK, words: "plan autopilot is unfinished" }),
+        ],
+        [`k0s kubectl get plan autopilot -o jsonpath='{.status.state}{"\\n"}'`, cannot(MACHINE)],
+        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE, { file: OTHERS_AT_WORK, words: "k0sctl" })],
+        ["mkectl upgrade --upgrade-version 4.2.2 --config-out mke4.yaml", cannot("mkectl is not public")],
+    ],
+    "docs/security.md": [
         [
             "ssh-keygen -t ed25519 -N '' -f new-key",
             { file: "test/world/support/sshd.ts", words: 'execFileSync("ssh-keygen", ["-q", "-t", type, "-N"' },
@@ -212,7 +215,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["./backup.sh", SCHEDULED],
         ["find archives -name '*-backup.tar.gz.age' -mmin -420 | grep -q .", SCHEDULED],
     ],
-    "docs/guides/starting-with-mke.md": [
+    "docs/mke.md": [
         ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
         [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
@@ -228,15 +231,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         MKE_EXPORT,
         ["mkectl apply -f mke4.yaml", cannot("it needs real MKE")],
         ["pulumi refresh", cannot(MACHINES, MKE_GUIDE)],
-    ],
-    "docs/guides/upgrading.md": [
-        [
-            "k0s kubectl apply -f plan.yaml",
-            cannot(MACHINE, { file: OTHERS_AT_WORK, words: "plan autopilot is unfinished" }),
-        ],
-        [`k0s kubectl get plan autopilot -o jsonpath='{.status.state}{"\\n"}'`, cannot(MACHINE)],
-        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE, { file: OTHERS_AT_WORK, words: "k0sctl" })],
-        ["mkectl upgrade --upgrade-version 4.2.2 --config-out mke4.yaml", cannot("mkectl is not public")],
     ],
     "examples/README.md": [
         ["cp -r examples/ec2 my-cluster && cd my-cluster", cannot(COPIED)],

@@ -42,12 +42,14 @@ describe("examples", () => {
     });
 
     it("are what the Python guide shows", () => {
-        assert.deepEqual(blocksOf("docs/guides/other-languages.md", /^python$/), [textOf("python", "__main__.py")]);
+        assert.deepEqual(blocksOf("docs/clusters.md#python-and-other-languages", /^python$/), [
+            textOf("python", "__main__.py"),
+        ]);
     });
 
     it("are what the EC2 guide shows", () => {
         const compact = (text: string): string => text.replace(/^\/\/ From .*|[\s,]/g, "");
-        const excerpts = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
+        const excerpts = blocksOf("docs/changing-nodes.md", /^ts$/);
         for (const [index, name] of ["ec2-nodes", "ec2"].entries()) {
             const excerpt = excerpts[index] ?? assert.fail(`it does not show ${name}`);
             assert.ok(compact(textOf(name, "index.ts")).includes(compact(excerpt)), name);

@@ -15,11 +15,12 @@ import { BACKUP_DIRECTORY } from "../../provider/stages/membership/backup-archiv
 import { ETCD_MAINTENANCE_PATH } from "../../provider/stages/membership/etcd-maintenance";
 import { previousBinaryPath, stagedBinaryPath } from "../../provider/stages/upgrade/binary";
 import { root } from "../world/support/root";
+import { readPage } from "./blocks";
 
-const readPage = (name: string): string => readFileSync(join(root, "docs", name), "utf8");
-/** The page gives only the prefixes of Leases and annotations. This section has their names. */
-const [records = ""] = /^## Records in the cluster$.*?^## /ms.exec(readPage("development/mechanisms.md")) ?? [];
-const page = readPage("footprint.md") + records;
+/** The manual gives only the prefixes of Leases and annotations. This section has their names. */
+const records = readPage("docs/development/mechanisms.md#records-in-the-cluster");
+const SECTION = "docs/networking.md#ports-files-and-cluster-objects";
+const page = readPage(SECTION) + records;
 const source = readdirSync(join(root, "provider"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
     .map((name) => readFileSync(join(root, "provider", name), "utf8"))
@@ -41,7 +42,7 @@ function assertListed(names: readonly string[]): void {
     );
 }
 
-describe("docs/footprint.md", () => {
+describe(SECTION, () => {
     it("lists every port that the provider connects to or probes", () => {
         const { konnectivity } = controlPlaneAccessOf({ node: {}, clusterWide: {}, args: [] }, "10.0.0.1");
         const listed = captured(page, /\bTCP (\d+)/g);

@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "mocha";
 import type { ClusterReport } from "../../sdk";
-import { root } from "../world/support/root";
-import { programsOf, unitTestsOf } from "./blocks";
+import { programsOf, readPage, unitTestsOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
-const PAGE = "docs/functions.md";
+const PAGE = "docs/reference.md#functions";
 
 /** The compiler asks for each field. */
 const FIELDS: Readonly<Record<keyof ClusterReport, true>> = {
@@ -15,7 +12,7 @@ const FIELDS: Readonly<Record<keyof ClusterReport, true>> = {
     ...{ locks: true, operations: true, problems: true, canLoseController: true },
 };
 
-describe("docs/functions.md", () => {
+describe("docs/reference.md#functions", () => {
     it("has programs that the compiler accepts", () => {
         const programs = [...programsOf(PAGE), ...unitTestsOf(PAGE)];
         assert.equal(programs.length, 2);
@@ -23,8 +20,7 @@ describe("docs/functions.md", () => {
     });
 
     it("describes each field of the answer", () => {
-        const text = readFileSync(join(root, PAGE), "utf8");
-        const rows = text.slice(text.indexOf("## `getCluster`")).match(/^\| `.*?\|/gm) ?? [];
+        const rows = readPage("docs/reference.md#getcluster").match(/^\| `.*?\|/gm) ?? [];
         const described = rows.flatMap((row) => [...row.matchAll(/`(\w+)`/g)].map(([, name]) => name));
         assert.deepEqual(described.sort(), Object.keys(FIELDS).sort());
     });

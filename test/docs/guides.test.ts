@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { describe, it } from "mocha";
-import { blocksOf, pages, programsOf } from "./blocks";
+import { blocksOf, GUIDES, pages, programsOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
 describe("README and the guides", () => {
@@ -13,7 +13,7 @@ describe("README and the guides", () => {
     });
 
     it("have at least one each", () => {
-        const own = pages().filter((page) => page === "README.md" || page.startsWith("docs/guides/"));
+        const own = ["README.md", ...GUIDES];
         // A diff is an edit of the program that `convert` prints.
         assert.deepEqual(
             own.filter((page) => programsOf(page).length + blocksOf(page, /^(python|diff)$/).length === 0),

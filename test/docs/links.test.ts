@@ -3,11 +3,10 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../world/support/root";
+import { headingsIn } from "./blocks";
 
 const PAGES = ["docs", ".github", "examples", "test/world/lab"]
-    .flatMap((folder) =>
-        readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
-    )
+    .flatMap(below)
     .concat("README.md", "CHANGELOG.md")
     .filter((name) => name.endsWith(".md"));
 
@@ -17,6 +16,30 @@ describe("links between pages", () => {
         assert.ok(links.length > 50, `${links.length} links`);
         assert.deepEqual(
             links.filter(({ page, link }) => !leadsSomewhere(page, link)).map(({ page, link }) => `${page}: ${link}`),
+            [],
+        );
+    });
+
+    it("are unambiguous, because no page of the manual repeats a heading", () => {
+        const repeated = PAGES.filter((page) => dirname(page) === "docs").flatMap((page) =>
+            anchorsOf(join(root, page))
+                .filter((anchor, index, all) => all.indexOf(anchor) < index)
+                .map((anchor) => `${page}#${anchor}`),
+        );
+        assert.deepEqual(repeated, []);
+    });
+
+    it("lead from messages and comments to a heading of the manual", () => {
+        const source = ["provider", "sdk", "cli"]
+            .flatMap(below)
+            .filter((name) => name.endsWith(".ts"))
+            .map((name) => readFileSync(join(root, name), "utf8"));
+        const links = [...source.join("").matchAll(/(?:documentPath\("|docs\/)([\w/-]+\.md)(?:"\)\})?(#[\w-]+)/g)].map(
+            ([, page = "", anchor = ""]) => `docs/${page}${anchor}`,
+        );
+        assert.ok(links.length > 10, `${links.length} links`);
+        assert.deepEqual(
+            links.filter((link) => !leadsSomewhere("README.md", link)),
             [],
         );
     });
@@ -39,11 +62,13 @@ describe("links between pages", () => {
 /** The files that package.json selects, and those that npm always adds. `npm pack` itself would rebuild `dist`. */
 function packedFiles(): string[] {
     const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
-    const below = (folder: string): string[] =>
-        readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
     return [...files, "README.md", "LICENSE", "package.json"].flatMap((entry) =>
         statSync(join(root, entry)).isDirectory() ? below(entry) : [entry],
     );
+}
+
+function below(folder: string): string[] {
+    return readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
 }
 
 /** Without those to other sites. */
@@ -56,16 +81,9 @@ function leadsSomewhere(page: string, link: string): boolean {
     const [path = "", anchor] = link.split("#");
     const target = path === "" ? join(root, page) : join(root, dirname(page), path);
     if (!existsSync(target)) return false;
-    return anchor === undefined || headingsOf(target).includes(anchor);
+    return anchor === undefined || anchorsOf(target).includes(anchor);
 }
 
-/** As the sites that show them name them. */
-function headingsOf(file: string): string[] {
-    const headings = readFileSync(file, "utf8").matchAll(/^#+ (.*)$/gm);
-    return [...headings].map(([, heading = ""]) =>
-        heading
-            .toLowerCase()
-            .replace(/[^\p{L}\p{N} _-]/gu, "")
-            .replaceAll(" ", "-"),
-    );
+function anchorsOf(file: string): string[] {
+    return headingsIn(readFileSync(file, "utf8")).map(({ anchor }) => anchor);
 }

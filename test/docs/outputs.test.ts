@@ -3,9 +3,9 @@ import { describe, it } from "mocha";
 import { programsOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
-const PAGE = "docs/outputs.md";
+const PAGE = "docs/reference.md#outputs";
 
-describe("docs/outputs.md", () => {
+describe("docs/reference.md#outputs", () => {
     it("has a program that the compiler accepts", () => {
         const programs = programsOf(PAGE);
         assert.equal(programs.length, 1);

@@ -68,7 +68,7 @@ function isOfOthers({ page }: Reference): boolean {
 
 function exists({ file, page, section, words }: Reference): boolean {
     const beside = join(file, "..", page);
-    const path = [`docs/${page}`, `docs/guides/${page}`, `docs/development/${page}`, page, beside]
+    const path = [`docs/${page}`, `docs/development/${page}`, page, beside]
         .map((name) => join(root, name))
         .find((one) => existsSync(one));
     if (path === undefined) return false;

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "mocha";
 import ts from "typescript";
 import { root } from "../world/support/root";
+import { readPage } from "./blocks";
 
-/** The exported type whose fields each section of inputs.md lists, without those of the type `except`. */
+/** The exported type whose fields each section on inputs lists, without those of the type `except`. */
 const SECTIONS: Readonly<Record<string, { type: string; except?: string }>> = {
     "All nodes": { type: "NodeArgs" },
     "Controllers only": { type: "MkeControllerNodeArgs", except: "NodeArgs" },
     "Workers only": { type: "MkeWorkerNodeArgs", except: "NodeArgs" },
-    "`MkeControlPlane`": { type: "MkeControlPlaneArgs", except: "MkeControllerNodeArgs" },
-    "`MkeWorkerPool`": { type: "MkeWorkerPoolArgs", except: "MkeWorkerNodeArgs" },
+    "`MkeControlPlane` inputs": { type: "MkeControlPlaneArgs", except: "MkeControllerNodeArgs" },
+    "`MkeWorkerPool` inputs": { type: "MkeWorkerPoolArgs", except: "MkeWorkerNodeArgs" },
 };
 /** The same for the sections that are named after an input. */
 const NESTED: Readonly<Record<string, string>> = {
@@ -35,7 +35,7 @@ const NESTED: Readonly<Record<string, string>> = {
 
 type TypesByField = Record<string, string>;
 
-describe("the types on the reference pages", function () {
+describe("the types on the reference page", function () {
     this.timeout("2m");
     let fieldsOf: (name: string) => TypesByField;
     before(() => void (fieldsOf = readExportedTypes()));
@@ -49,25 +49,25 @@ describe("the types on the reference pages", function () {
             }),
             ...Object.entries(NESTED).map(([input, type]) => [`\`${input}\``, fieldsOf(type)] as const),
         ]);
-        assert.deepEqual(readTables("inputs.md"), expected);
+        assert.deepEqual(readTables("inputs"), expected);
     });
 
     it("are those of every output in the source", () => {
-        const { "Observed state": observed, "Inputs as outputs": inputs, ...components } = readTables("outputs.md");
+        const { "Observed state": observed, "Inputs as outputs": inputs, ...components } = readTables("outputs");
         assert.deepEqual(
             { ...observed, ...inputs },
             { ...fieldsOf("MkeControllerNode"), ...fieldsOf("MkeWorkerNode") },
         );
         assert.deepEqual(components, {
-            "`MkeControlPlane`": fieldsOf("MkeControlPlane"),
-            "`MkeWorkerPool`": fieldsOf("MkeWorkerPool"),
+            "`MkeControlPlane` outputs": fieldsOf("MkeControlPlane"),
+            "`MkeWorkerPool` outputs": fieldsOf("MkeWorkerPool"),
         });
     });
 });
 
 /** The fields of each section's table that has the column "Type", without their prefixes. */
-function readTables(page: string): Record<string, TypesByField> {
-    const sections = readFileSync(join(root, "docs", page), "utf8").split(/^#+ /m);
+function readTables(anchor: string): Record<string, TypesByField> {
+    const sections = readPage(`docs/reference.md#${anchor}`).split(/^#+ /m);
     const tables = sections.filter((section) => /\| Type +\|/.test(section));
     return Object.fromEntries(
         tables.map((section) => {

@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
@@ -9,8 +7,8 @@ import { otherDrift } from "../../provider/model/drift";
 import type { NodeKind } from "../../provider/model/inputs";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
+import { readPage } from "../docs/blocks";
 import { checkedInputs, storedOutputs } from "../world/support/node-builders";
-import { root } from "../world/support/root";
 import { newSshKey } from "../world/support/ssh-key";
 
 const NOTHING = { changes: false, replaces: [], deleteBeforeReplace: false };
@@ -339,8 +337,8 @@ describe("changed inputs", () => {
     });
 });
 
-describe("docs/inputs.md", () => {
-    const text = readFileSync(join(root, "docs/inputs.md"), "utf8").replace(/ +/g, " ");
+describe("docs/reference.md#inputs", () => {
+    const text = readPage("docs/reference.md#inputs").replace(/ +/g, " ");
 
     it("has the effect of every input as the code has it", () => {
         const rows = text.matchAll(/^\| `(\w+)` .*\| (replace|update|store|—) \|$/gm);

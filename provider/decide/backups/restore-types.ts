@@ -2,7 +2,7 @@
  * The input (`RestoreSituation`) and the result (`RestorePlan`) of planning the CLI's `restore` command.
  *
  * The command restores a backup on one host, the "target", which becomes the cluster's only controller. The user lists
- * the cluster's hosts in a "hosts file" (docs/hosts-files.md). Each host is first "probed": inspected over SSH.
+ * the cluster's hosts in a "hosts file" (docs/cli.md#hosts-files). Each host is first "probed": inspected over SSH.
  */
 import type { EncryptionKeys } from "../../model/settings/encryption";
 import type { HostFacts } from "../../model/host";

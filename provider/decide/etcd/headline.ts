@@ -13,5 +13,5 @@ export function describeFaultTolerance({ canLoseController }: { readonly canLose
 }
 
 export function unhealthyVotersAdvice(addresses: readonly (string | undefined)[]): string {
-    return `Recover or replace ${addresses.join(", ")}: ${documentPath("guides/dead-machines.md")}`;
+    return `Recover or replace ${addresses.join(", ")}: ${documentPath("changing-nodes.md")}#replacing-or-removing-a-dead-machine`;
 }

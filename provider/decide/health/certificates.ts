@@ -17,8 +17,7 @@ const WARNING_PERIOD_MS = { certificate: 30 * DAY_MS, ca: 90 * DAY_MS };
  * may leave its expiry unchanged.
  */
 const RECENTLY_ISSUED_MS = 15 * 60_000;
-const GUIDE = documentPath("guides/certificates.md");
-const RENEW_MANUALLY = `Renew them manually: ${GUIDE}#renewing-a-controllers-certificates`;
+const RENEW_MANUALLY = `Renew them manually: ${documentPath("upgrades.md")}#renewing-a-controllers-certificates`;
 
 export type HostWithCertificates = Partial<Pick<HostFacts, "certificates" | "binary">>;
 
@@ -49,7 +48,7 @@ function caWarnings(name: string, ca: CertificateFacts | undefined, now: number)
     return [
         formatMessage({
             what: `The ${name} CA ${verb} on ${formatExpiryDate(ca)}, which stops the cluster`,
-            advice: `No restart renews it: ${GUIDE}#replacing-the-ca`,
+            advice: `No restart renews it: ${documentPath("upgrades.md")}#replacing-the-ca`,
         }),
     ];
 }

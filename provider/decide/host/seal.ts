@@ -39,7 +39,7 @@ export function unsealedWarning(host: HostFacts, obstacle?: string): string | un
         advice: [
             hasUselessVariable ? "First remove K0S_TOKEN, which this k0s ignores, from the service." : undefined,
             obstacle === undefined ? "Once etcd has another voter, the node's next update adds the flag." : undefined,
-            `To add it by hand, see ${documentPath("guides/first-controller.md")}#seal-the-first-controller`,
+            `To add it by hand, see ${documentPath("clusters.md")}#seal-the-first-controller`,
         ],
     });
 }

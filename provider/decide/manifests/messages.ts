@@ -132,7 +132,7 @@ export function describeDifferences(copies: readonly StackCopy[], names: readonl
         formatMessage({
             what: "the controllers' manifests differ, so k0s may delete objects after its next leader election",
             evidence: shortLines(names.map(describe)),
-            advice: `Give every controller the same files; see ${documentPath("configuration-sync.md")}#manifests`,
+            advice: `Give every controller the same files; see ${documentPath("settings.md")}#manifests`,
         }),
     ];
 }

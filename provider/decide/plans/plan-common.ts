@@ -270,7 +270,7 @@ export function describeMemberHealth(member: Member): string {
 
 /**
  * What a failing cell of the matrix means for the user. A faulty etcd membership is the reason whatever the host's
- * condition. The evidence then names the verdict, by which docs/errors.md and MKE's documents list that fault.
+ * condition. The evidence then names the verdict, by which docs/runbook.md and MKE's documents list that fault.
  */
 export function describeRefusedCell(cell: Cell, hostCondition: string): Pick<Refusal, "what" | "evidence"> {
     const { operation, verdict } = cell;

@@ -267,7 +267,7 @@ export function reportVersionMismatch(outs: NodeOutputs): NodeOutputs {
     const targetVersion = upgradeTarget(outs);
     if (targetVersion === undefined || k0sVersion === undefined || k0sVersion === targetVersion) return outs;
     const advice = isOlder(k0sVersion, targetVersion)
-        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes).`
+        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("upgrades.md")}#deferred-nodes).`
         : "It is not downgraded.";
     logOf(inputsFromOutputs(outs)).warn(
         formatMessage({ what: `the node runs k0s ${k0sVersion}, not ${targetVersion}`, advice }),

@@ -72,7 +72,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
     });
 
     it("needs no more rights than the guide on least privilege gives, there and on a bastion host", async () => {
-        const guide = "docs/guides/ssh.md";
+        const guide = "docs/security.md#ssh-access";
         const [rules = ""] = blocksOf(guide, /^sudoers$/);
         const [authorized = ""] = blocksOf(guide, /^text$/);
         const name = `mke-t${process.pid}-${users.length}`;

@@ -54,7 +54,7 @@ describeEngine("a cluster that is there already", (start) => {
             return Promise.resolve();
         };
         const failure = await engine.up(program, { continueOnError: true }).then(() => "", String);
-        assert.match(failure, /the resource is a controller\+worker, the host is not[^]*errors\.md#wrong-role/);
+        assert.match(failure, /the resource is a controller\+worker, the host is not[^]*runbook\.md#wrong-role/);
         assert.match(failure, /it has no ownership marker, and adopt is "never"/);
         assert.match(failure, /the host is not a node of this cluster yet, and adopt is "required"/);
         assert.match(failure, /this machine is Node worker-7, not w2[^]*nodeName: "worker-7"/);
@@ -76,7 +76,7 @@ describeEngine("a node of another stack", (start) => {
             const began = sim.events.length;
             await assert.rejects(
                 engine.up(program(["c2"], ["w1"]), { continueOnError: true }),
-                /it belongs to organization\/mke\/other\/c2, and adopt is "unmarked"[^]*errors\.md#other-owner/,
+                /it belongs to organization\/mke\/other\/c2, and adopt is "unmarked"[^]*runbook\.md#other-owner/,
             );
             assert.deepEqual(writesIn(sim, began), []);
             await engine.up(program(["c2"], ["w1"], { adopt: "takeOver" }));
@@ -88,7 +88,7 @@ describeEngine("a node of another stack", (start) => {
                 assert.match(String(drift), /organization\/mke\/test\/(c2|w1)/);
             }
             const taken = sim.events.length;
-            await assert.rejects(other.destroy(), /organization\/mke\/test\/(c2|w1)[^]*errors\.md#other-owner/);
+            await assert.rejects(other.destroy(), /organization\/mke\/test\/(c2|w1)[^]*runbook\.md#other-owner/);
             await assert.rejects(other.up(program(["c2"], ["w1"])), /organization\/mke\/test\/(c2|w1)/);
             assert.deepEqual(writesIn(sim, taken), []);
             assert.deepEqual(daemonsOf(scene), daemons);

@@ -55,7 +55,7 @@ const NOT_REPAIRED: Readonly<Partial<Record<Name, Drift>>> = {
     c3: {
         happens: removeFromOutside,
         drift: "it was removed from etcd outside pulumi-mke, and its EtcdMember object is out of date",
-        error: /errors\.md#removed-out-of-band/,
+        error: /runbook\.md#removed-out-of-band/,
     },
     w1: {
         happens: (scene) => setReady(scene, "w1", "False"),
@@ -71,7 +71,7 @@ const NOT_REPAIRED: Readonly<Partial<Record<Name, Drift>>> = {
     w3: {
         happens: joinAnotherCluster,
         drift: "the host belongs to another cluster",
-        error: /errors\.md#foreign-cluster/,
+        error: /runbook\.md#foreign-cluster/,
     },
 };
 

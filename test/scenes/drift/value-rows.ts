@@ -87,7 +87,7 @@ export const VALUE_ROWS: readonly DriftRow[] = [
     {
         change: "An etcd voter without a resource is dead",
         message: "no resource of this stack manages it",
-        up: "Reports it; see [ghosts](../guides/drift-in-ci.md#ghosts)",
+        up: "Reports it; see [ghosts](../previews.md#ghosts)",
         outcome: "reported",
         roles: ["controller"],
         make: (_, { sim }) => {

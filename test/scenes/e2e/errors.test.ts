@@ -47,6 +47,6 @@ describeEngine("an error that is expected", (start) => {
         };
         const pulumis = (): Promise<void> => Promise.reject(new RunError("a mistake"));
         assert.equal(await shown(wrong, "dynamic resources cannot be imported"), await shown(pulumis, "a mistake"));
-        await shown(wrong, "docs/guides/adopting-a-cluster.md");
+        await shown(wrong, "docs/getting-started.md#adopting-a-cluster");
     });
 });

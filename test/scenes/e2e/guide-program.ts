@@ -1,17 +1,13 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
 import { compileFunction } from "node:vm";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import ts from "typescript";
-import { root } from "../../world/support/root";
+import { blocksOf } from "../../docs/blocks";
 
-/** A program of a guide, as the page prints it: the only one with these words. */
+/** A program of a page or section, as the page prints it: the only one with these words. */
 export function guideProgram(page: string, words: string): string {
-    const text = readFileSync(join(root, "docs", "guides", `${page}.md`), "utf8");
-    const programs = [...text.matchAll(/^```typescript\n(.*?)^```$/gms)].map(([, program = ""]) => program);
-    const [program, another] = programs.filter((one) => one.includes(words));
+    const [program, another] = blocksOf(page, /^typescript$/).filter((one) => one.includes(words));
     if (program === undefined || another !== undefined) {
         throw new Error(`${page} has ${program === undefined ? "no program" : "several programs"} with "${words}"`);
     }

@@ -9,8 +9,8 @@ import { installed, nodeNames } from "../e2e/edits";
 import { applyDiff, asProgram, guideProgram } from "../e2e/guide-program";
 import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
 
-const ADOPTING = "docs/guides/adopting-a-cluster.md";
-const REPLACING = "docs/guides/replacing-ec2-controllers.md";
+const ADOPTING = "docs/getting-started.md#adopting-a-cluster";
+const REPLACING = "docs/changing-nodes.md";
 const CONTROLLERS = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 const WORKERS = ["10.0.2.10", "10.0.2.11"];
 const LAST = "worker-10.0.2.11";
@@ -104,7 +104,7 @@ function nameOf(address: string): string {
 
 /** The program of the page; its machines can be reached only through the simulation's bastion. */
 function programOf({ sim }: EndToEndScene, change: (text: string) => string = (text) => text): PulumiFn {
-    const text = guideProgram("adopting-a-cluster", "");
+    const text = guideProgram(ADOPTING, "");
     const changed = change(text.replace('{ user: "root",', `{ proxy: ${JSON.stringify(sim.bastion)}, user: "root",`));
     assert.notEqual(changed, text);
     return asProgram(changed, {});

@@ -22,7 +22,7 @@ describe("the example of a drift job", () => {
         const gitlab = parse(textOf("drift-job", ".gitlab-ci.yml")) as GitLabPipeline;
         const commands = github.jobs.drift.steps.flatMap(({ run }) => run ?? []);
         assert.deepEqual(gitlab.drift.script, commands);
-        assert.deepEqual(commands, commandsOf("docs/guides/drift-in-ci.md").slice(0, 2));
+        assert.deepEqual(commands, commandsOf("docs/previews.md#drift-in-ci").slice(0, 2));
     });
 });
 

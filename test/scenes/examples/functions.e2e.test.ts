@@ -7,7 +7,7 @@ import { asProgram } from "../e2e/guide-program";
 import { KUBERNETES } from "../e2e/kubernetes";
 import { describeEngine } from "../e2e/scene";
 
-describeEngine("the program of docs/functions.md", (start) => {
+describeEngine("the program of docs/reference.md#functions", (start) => {
     it("hands over one and the same kubeconfig in every run, and goes on in a preview where nobody can be asked", async () => {
         const { sim, engine } = await start([]);
         const c1 = sim.getHost("c1");
@@ -18,7 +18,7 @@ describeEngine("the program of docs/functions.md", (start) => {
             getClusterOutput: (args: mke.GetClusterArgs) => mke.getClusterOutput({ ...args, ...way, optional: false }),
             getKubeconfigOutput: (args: mke.GetKubeconfigArgs) => mke.getKubeconfigOutput({ ...args, ...way }),
         };
-        const [printed = ""] = programsOf("docs/functions.md");
+        const [printed = ""] = programsOf("docs/reference.md#functions");
         const program = asProgram(printed, {
             "pulumi-mke": through,
             "@pulumi/kubernetes": KUBERNETES,

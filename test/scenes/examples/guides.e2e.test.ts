@@ -6,15 +6,15 @@ import { RESOURCES } from "../../world/sim";
 import type { Engine } from "../../world/support/engine";
 import { describeEngine, resetByHand } from "../e2e/scene";
 
+const DRIFT = "docs/previews.md#drift-in-ci";
+
 /** Blocks of commands of a guide as they stand there, but for what prepares a program's folder. */
 function commandsOf(guide: string): string[] {
-    return blocksOf(`docs/guides/${guide}`, /^console$/).map((block) =>
-        block.replace(/^\$ /gm, "").replace(/^npm ci\n/m, ""),
-    );
+    return blocksOf(guide, /^console$/).map((block) => block.replace(/^\$ /gm, "").replace(/^npm ci\n/m, ""));
 }
 
 function runDriftJob(engine: Engine): Promise<{ status: number; stdout: string }> {
-    return engine.shell(commandsOf("drift-in-ci.md")[0] ?? "");
+    return engine.shell(commandsOf(DRIFT)[0] ?? "");
 }
 
 describeEngine("the commands of the guides", (start) => {
@@ -22,7 +22,7 @@ describeEngine("the commands of the guides", (start) => {
         skipWithout(this, "jq");
         const { sim, engine, program } = await start(["w1"]);
         sim.addJoinedNode("w1", "worker");
-        const [, beforeUp = ""] = commandsOf("drift-in-ci.md");
+        const [, beforeUp = ""] = commandsOf(DRIFT);
         await engine.up(program([], ["w1"]));
         const clean = await runDriftJob(engine);
         assert.equal(clean.status, 0, clean.stdout);
@@ -41,7 +41,7 @@ describeEngine("the commands of the guides", (start) => {
         await engine.refresh();
         assert.equal((await engine.shell(beforeUp)).status, 1);
 
-        const [destroyOne = ""] = commandsOf("destroying.md");
+        const [destroyOne = ""] = commandsOf("docs/changing-nodes.md#destroying");
         const asked = destroyOne.replace(/'urn:.*'/, `'${await engine.urnOf("w1")}' --yes`);
         assert.notEqual(asked, destroyOne);
         assert.equal((await engine.shell(asked)).status, 0);
@@ -74,7 +74,8 @@ describeEngine("the commands of the guides", (start) => {
         const { sim, engine, program } = await start(["w1"]);
         sim.getHost("w1").failingScripts.set("install-service", "no space left on device");
         await assert.rejects(engine.up(program([], ["w1"])), /no space left on device/);
-        const block = commandsOf("replacing-ec2-controllers.md").find((one) => one.includes("initErrors")) ?? "";
+        const block =
+            commandsOf("docs/changing-nodes.md#after-a-failed-join").find((one) => one.includes("initErrors")) ?? "";
         // The other command reads the journal of a machine that is there.
         const { status, stdout } = await engine.shell(block.replace(/^ssh .*$/m, ""));
         assert.equal(status, 0);

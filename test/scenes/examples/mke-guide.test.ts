@@ -1,4 +1,4 @@
-/** Follows docs/guides/starting-with-mke.md on virtual time, with the simulated engine and a stand-in for mkectl. */
+/** Follows docs/mke.md#starting-with-mke on virtual time, with the simulated engine and a stand-in for mkectl. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ import { ENCRYPTION_CONFIG, PROFILES } from "../../world/support/mkectl";
 import { applyDiff, asProgram } from "../e2e/guide-program";
 import { writesIn } from "../e2e/scene";
 
-const GUIDE = "docs/guides/starting-with-mke.md";
+const GUIDE = "docs/mke.md#starting-with-mke";
 const ADDRESSES = { c1: "10.77.0.11", c2: "10.77.0.12", c3: "10.77.0.13", c4: "10.77.0.14", w1: "10.77.0.21" };
 const BALANCER = "192.0.2.200";
 const EXPORT = "mkectl config get";

@@ -5,7 +5,7 @@ import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
 import { describeEngine, type EndToEndScene } from "../e2e/scene";
 
-describeEngine("docs/guides/resource-options.md", (start) => {
+describeEngine("docs/changing-nodes.md#resource-options", (start) => {
     it("is right about ignoreChanges, replaceOnChanges, and replacements that only Pulumi wants @long", async () => {
         const scene = await start(["w1"]);
         const { sim, engine } = scene;

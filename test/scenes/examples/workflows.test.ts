@@ -257,7 +257,7 @@ describe("the CI workflows of ec2-nodes", () => {
 });
 
 describe("every example workflow", () => {
-    const testedCli = /CLI (\d+\.\d+\.\d+)/.exec(readFileSync(join(root, "docs/installation.md"), "utf8"))?.[1];
+    const testedCli = /CLI (\d+\.\d+\.\d+)/.exec(readFileSync(join(root, "docs/getting-started.md"), "utf8"))?.[1];
     for (const [example, file] of [
         ["ec2-nodes", ".github/workflows/pulumi.yml"],
         ["ec2-nodes", ".gitlab-ci.yml"],

@@ -171,7 +171,7 @@ describe("a node that was lost behind our back", function () {
             await world.settle();
             const outs = await world.refresh("c3", made);
             const before = writes();
-            await assert.rejects(world.update("c3", made.id, outs), /errors\.md#removed-out-of-band/);
+            await assert.rejects(world.update("c3", made.id, outs), /runbook\.md#removed-out-of-band/);
             assert.deepEqual(writes(), before);
         });
 

@@ -105,7 +105,7 @@ describeEngine("nodes that move into components, with the program of the guide",
 
 /** Its machines can be reached only through the simulation's bastion. */
 function guide({ sim }: EndToEndScene): PulumiFn {
-    const source = guideProgram("components", "aliases:");
+    const source = guideProgram("docs/clusters.md#control-planes-and-worker-pools", "aliases:");
     const login = source.replace('{ user: "root",', `{ proxy: ${JSON.stringify(sim.bastion)}, user: "root",`);
     assert.notEqual(login, source);
     const here = Object.entries(MOVED).reduce(

@@ -104,7 +104,7 @@ describe("copying cluster files to a new node", () => {
         c1.files.remove(POLICY);
         await assert.rejects(create(controller, c2), (error: Error) => {
             assert.match(error.message, /audit-policy\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/);
-            assert.match(error.message, /errors\.md#configuration-files/);
+            assert.match(error.message, /runbook\.md#configuration-files/);
             assert.ok(!error.message.includes("c2VjcmV0"));
             return true;
         });

@@ -83,7 +83,6 @@ describe("the package, as it is installed, loaded and run", function () {
             "dist/provider/adapters/kube/client-node.LICENSE.txt",
             "dist/provider/adapters/kube/client-node.mjs",
             "dist/hosts.schema.json",
-            "docs/errors.md",
             "docs/runbook.md",
             "examples/README.md",
             ".github/SECURITY.md",
@@ -140,7 +139,7 @@ describe("the package, as it is installed, loaded and run", function () {
 
     for (const [source, page, pattern, tag] of [
         ["a git URL", "README.md", /^npm install "git/, ""],
-        ["a tarball", "docs/guides/adopting-a-cluster.md", /^npm pack |\.tgz/, " @long"],
+        ["a tarball", "docs/getting-started.md#adopting-a-cluster", /^npm pack |\.tgz/, " @long"],
     ] as const) {
         it(`is installed from ${source} with the documented commands, and runs an up${tag}`, async () => {
             const folder = await mkdtemp(join(toolboxOf().folder, "readme-"));

@@ -11,7 +11,7 @@ const NAMES = ["c1", "c2", "c3"] as const;
 /** The addresses of the guide are those of the simulation but for this. */
 const [NETWORK, SIMULATED] = ["10.0.1.", "10.77.0."];
 const [COMPONENT, GUIDE] = ['strategy: "in-place"', "before = [node]"].map((words) =>
-    guideProgram("replacing-ec2-controllers", words).replaceAll(NETWORK, SIMULATED),
+    guideProgram("docs/changing-nodes.md", words).replaceAll(NETWORK, SIMULATED),
 ) as [string, string];
 const FIXED_HOST = "host: privateIp, triggers: [instance.id]";
 const CHAIN = "  before = [node];\n";

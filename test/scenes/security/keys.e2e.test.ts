@@ -51,7 +51,7 @@ describeEngine("a key that was rotated", (start) => {
         sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"], { triggers: ["old"] }));
         sim.rotateKey();
-        await assert.rejects(engine.destroy(), /authentication failed for user root[^]*rotating-keys\.md/);
+        await assert.rejects(engine.destroy(), /authentication failed for user root[^]*security\.md#rotating-keys/);
         assert.equal((await engine.outputsOf("w1"))["status"], "ready");
         // Replaced in the same run that brings the new key: removed with it, too.
         await engine.up(program([], ["w1"], { triggers: ["new"] }));

@@ -47,7 +47,7 @@ export const WITHOUT_PODS = {
     installFlags: DEFAULT_FLAGS.filter((flag) => !flag.startsWith("--profile")),
 } as const;
 
-/** The patch in docs/guides/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
+/** The patch in docs/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
 const GRACEFUL_COREDNS = {
     target: { kind: "Deployment", name: "coredns" },
     patch: {

@@ -1,4 +1,4 @@
-/** Follows docs/guides/encryption.md, while a client on each controller writes and reads Secrets. */
+/** Follows docs/settings.md#encrypting-secrets-at-rest, while a client on each controller writes and reads Secrets. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { it } from "mocha";

@@ -14,8 +14,8 @@ import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, runOn
 
 const CONTROLLERS = [c1, c2, c3] as const;
 const OPTIONS = { controllers: CONTROLLERS };
-/** The program in docs/guides/replacing-ec2-controllers.md, with the lab's subnet and SSH user. */
-const GUIDE_PROGRAM = guideProgram("replacing-ec2-controllers", "before = [node]")
+/** The program in docs/changing-nodes.md, with the lab's subnet and SSH user. */
+const GUIDE_PROGRAM = guideProgram("docs/changing-nodes.md", "before = [node]")
     .replaceAll("10.0.1.", addressAt(0).replace(/0$/, ""))
     .replace('"ubuntu"', '"root"');
 

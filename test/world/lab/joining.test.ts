@@ -45,7 +45,7 @@ describeOnLab("nodes of a real cluster", (lab) => {
         const before = await clusterSnapshot(c1, [c1]);
         const refusal = await lab().failingUp({ ...NODES, workers: [w1, c1] });
         assert.match(refusal, /the resource is a worker, the host is not/);
-        assert.match(refusal, /docs\/errors\.md#wrong-role/);
+        assert.match(refusal, /docs\/runbook\.md#wrong-role/);
         assert.deepEqual(await clusterSnapshot(c1, [c1]), before);
         assert.deepEqual((await lab().up(NODES)).changes, { same: 4 });
     });

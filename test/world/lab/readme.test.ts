@@ -150,7 +150,7 @@ describeOnOwnLab("the README's nodes, on an existing cluster", { controllers: [c
     });
 });
 
-const GUIDE = "docs/guides/adopting-a-cluster.md";
+const GUIDE = "docs/getting-started.md#adopting-a-cluster";
 
 /** Returns the guide's first console block that contains these words, without the shell prompts. */
 function guideCommands(words: string): string {

@@ -41,7 +41,7 @@ describeOnLab("recovery on a real cluster", (lab) => {
         const before = await clusterSnapshot(c1, [c3]);
         for (const controllers of [[c2, c3], [c2]]) {
             const refusal = await lab().failingUp({ controllers, workers: [w1] });
-            assert.match(refusal, /docs\/errors\.md#removed-out-of-band/);
+            assert.match(refusal, /docs\/runbook\.md#removed-out-of-band/);
         }
         assert.deepEqual(await clusterSnapshot(c1, [c3]), before);
 
