@@ -216,10 +216,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["find archives -name '*-backup.tar.gz.age' -mmin -420 | grep -q .", SCHEDULED],
     ],
     "docs/mke.md": [
-        ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
-        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
-        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
-        ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
         MKE_EXPORT,
         ["npx --no-install pulumi-mke inspect mke4.yaml --steps", MKE_GUIDE],
         ["npx --no-install pulumi-mke convert mke4.yaml > index.ts", MKE_GUIDE],

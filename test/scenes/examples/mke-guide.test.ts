@@ -121,8 +121,8 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
 
 /** Runs the guide's commands in their order, in the current directory. */
 class Terminal {
-    /** The commands that are left. Those that create the project are the README's, and are tested there. */
-    readonly commands = commandsOf(GUIDE).filter((_, index, all) => index >= all.findIndex(isExport));
+    /** The commands that are left. */
+    readonly commands = commandsOf(GUIDE);
 
     /** Gives MkeConfig's entries the keys and the bastion that reach the simulated hosts. */
     constructor(
