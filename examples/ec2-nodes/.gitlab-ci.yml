@@ -12,6 +12,10 @@ variables:
     description: Dead hosts to remove from the cluster, separated by commas
     value: ""
     expand: false
+  REPLACE_URNS:
+    description: URNs of resources to replace, such as a dead instance, separated by commas. Write each $ as $$
+    value: ""
+    expand: false
   PULUMI_MKE_ACCEPT_DEGRADED:
     description: Nodes whose checks are waived, separated by commas. Their volumes and workloads may be lost
     value: ""
@@ -33,7 +37,7 @@ preview:
   interruptible: true
   script:
     - npm ci
-    - pulumi preview --refresh --diff --non-interactive
+    - pulumi preview --refresh --non-interactive
   after_script:
     - rm -rf "$PULUMI_HOME"
 
@@ -61,7 +65,8 @@ up:
     - date | aws s3 cp - "s3://${BACKUP_BUCKET:?}/$PULUMI_STACK/last-run"
     # `pulumi cancel` cannot tell a killed run's lock from that of a running update.
     - if [ "$CI_PIPELINE_SOURCE" = web ] && [ "$UNLOCK" = true ]; then pulumi cancel --yes; fi
-    - pulumi up --refresh --yes --non-interactive
+    - IFS=, read -ra urns <<<"${REPLACE_URNS//, /,}"
+    - pulumi up --refresh --yes --non-interactive "${urns[@]/#/--replace=}"
     # Here too, because an error in `after_script` does not fail the job.
     - &store-backups test ! -d backups || aws s3 cp backups "s3://$BACKUP_BUCKET/$PULUMI_STACK/" --recursive --exclude '*' --include '*.age'
     # Only after a successful update, which needs them to find the nodes that a killed run has joined.

@@ -26,6 +26,7 @@ interface Inputs {
     readonly unlock?: boolean;
     readonly remove_unreachable?: string;
     readonly accept_degraded?: string;
+    readonly replace?: string;
 }
 
 interface GitHubJob {
@@ -119,7 +120,7 @@ class Runner {
 
     async gitlab(
         job: JobName,
-        { unlock = false, remove_unreachable = "", accept_degraded = "" }: Inputs = {},
+        { unlock = false, remove_unreachable = "", accept_degraded = "", replace = "" }: Inputs = {},
     ): Promise<boolean> {
         const { PULUMI_HOME: home } = GITLAB.variables;
         this.jobId += 1;
@@ -129,6 +130,7 @@ class Runner {
             UNLOCK: `${unlock}`,
             PULUMI_MKE_REMOVE_UNREACHABLE: remove_unreachable,
             PULUMI_MKE_ACCEPT_DEGRADED: accept_degraded,
+            REPLACE_URNS: replace,
         };
         const { script, after_script = [] } = GITLAB[job];
         const isOk = await this.step(script.join("\n"), env);
@@ -177,8 +179,8 @@ describe("the CI workflows of ec2-nodes", () => {
         assert.ok((update?.["timeout-minutes"] ?? Infinity) + 15 <= (GITHUB.up["timeout-minutes"] ?? 0));
     });
 
-    it("do not let GitLab expand a list of hosts", () => {
-        for (const name of ["PULUMI_MKE_REMOVE_UNREACHABLE", "PULUMI_MKE_ACCEPT_DEGRADED"])
+    it("do not let GitLab expand a list of hosts or URNs", () => {
+        for (const name of ["PULUMI_MKE_REMOVE_UNREACHABLE", "PULUMI_MKE_ACCEPT_DEGRADED", "REPLACE_URNS"])
             assert.equal(objectOrEmpty(GITLAB.variables[name])["expand"], false, name);
     });
 
@@ -233,6 +235,20 @@ describe("the CI workflows of ec2-nodes", () => {
                 assert.equal(runner.read("nodes"), nodes);
             });
 
+            it("pass each URN to replace on as one argument, and none by default", async () => {
+                const urn = "urn:pulumi:prod::k0s::mke:index:ControlPlane$aws:ec2/instance:Instance::c1";
+                const text = `a  "$(echo b)" '\`echo c\`'; \\d & * --target e`;
+                installPulumi(`shift 4; for word; do printf '%s\\n' "$word"; done >words`);
+                for (const [replace, urns] of [
+                    ["", []],
+                    [urn, [urn]],
+                    [`${urn}, ${text},*`, [urn, text, "*"]],
+                ] as const) {
+                    assert.ok(await runner[service]("up", { replace }));
+                    assert.equal(runner.read("words"), urns.map((one) => `--replace=${one}\n`).join(""));
+                }
+            });
+
             it("leave no saved token on the runner, even if the job fails", async () => {
                 for (const [job, status] of [
                     ["up", 0],
@@ -264,7 +280,7 @@ describe("every example workflow", () => {
         ["drift-job", ".github/workflows/drift.yml"],
         ["drift-job", ".gitlab-ci.yml"],
         ["pull-request", ".github/workflows/preview.yml"],
-    ] as const)
+    ] as const) {
         it(`pins the tested CLI, and gives it a home for one job: ${example}/${file}`, () => {
             const text = textOf(example, file);
             const installs = text.matchAll(
@@ -273,6 +289,11 @@ describe("every example workflow", () => {
             assert.deepEqual(new Set([...installs].map(([, version]) => version)), new Set([testedCli]));
             assert.match(text, /PULUMI_HOME[:=].*(RUNNER_TEMP|runner\.temp|CI_JOB_ID)/);
         });
+
+        it(`does not bury the provider's diagnostics under --diff: ${example}/${file}`, () => {
+            assert.doesNotMatch(textOf(example, file), /--diff/);
+        });
+    }
 });
 
 describeEngine(

@@ -12,6 +12,9 @@ on:
       remove_unreachable:
         description: Dead hosts to remove from the cluster, separated by commas
         type: string
+      replace:
+        description: URNs of resources to replace, such as a dead instance, separated by commas
+        type: string
       accept_degraded:
         description: Nodes whose checks are waived, separated by commas. Their volumes and workloads may be lost
         type: string
@@ -44,7 +47,7 @@ jobs:
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }
       - run: npm ci
-      - run: pulumi preview --refresh --diff --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+      - run: pulumi preview --refresh --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
 
   up:
     if: github.event_name != 'pull_request' && github.ref == 'refs/heads/main'
@@ -79,9 +82,12 @@ jobs:
       - name: Update
         # Leaves time for the upload.
         timeout-minutes: 330
-        run: exec pulumi up --refresh --yes --non-interactive
+        run: |
+          IFS=, read -ra urns <<<"${REPLACE_URNS//, /,}"
+          exec pulumi up --refresh --yes --non-interactive "${urns[@]/#/--replace=}"
         env:
           # Passed as variables, so that no shell interprets the text.
+          REPLACE_URNS: ${{ inputs.replace }}
           PULUMI_MKE_REMOVE_UNREACHABLE: ${{ inputs.remove_unreachable }}
           PULUMI_MKE_ACCEPT_DEGRADED: ${{ inputs.accept_degraded }}
       # After a cancellation, GitHub allows this step 5 minutes.

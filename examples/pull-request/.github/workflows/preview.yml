@@ -16,11 +16,10 @@ jobs:
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }
       - run: npm ci
-      - run: pulumi preview --diff --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+      - run: pulumi preview --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
         # An explicit bash sets pipefail, so a failed preview fails the job.
         shell: bash
         env:
-          PULUMI_MKE_PREVIEW: live
           PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
           PULUMI_STACK: prod
           # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
