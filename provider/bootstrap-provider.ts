@@ -29,8 +29,8 @@ const load = {
  * one ticket, and cannot create a second cluster by accident (safety.md 27).
  */
 export const createBootstrapProvider = (run: Run): NodeProvider => ({
-    check(_olds, { [AWAITS_MACHINES_INPUT]: _, ...news }) {
-        const { inputs, failures } = load.check().check("controller", news);
+    check(olds, { [AWAITS_MACHINES_INPUT]: _, ...news }) {
+        const { inputs, failures } = load.check().check("controller", news, olds);
         const isUnreported = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
         return Promise.resolve({
             inputs: { ...inputs, ...(awaitsMachine(news) && { [AWAITS_MACHINES_INPUT]: true }) },

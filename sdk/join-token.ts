@@ -5,6 +5,7 @@ import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import { argsWithSecrets, markFieldSecret, secretIfCredentials } from "./properties";
 import { joinTokenStub } from "./stub";
+import { requireWithinLimits } from "./validate-input";
 
 /** Where a join token's user data gets k0s. The version is always the controllers'. */
 export interface JoinTokenK0sArgs {
@@ -88,6 +89,7 @@ export class MkeJoinToken extends sdk.dynamic.Resource {
     declare readonly drift: pulumi.Output<readonly string[]>;
 
     constructor(name: string, args: MkeJoinTokenArgs, opts?: pulumi.CustomResourceOptions) {
+        requireWithinLimits(name, args);
         const properties = {
             ...Object.fromEntries(OUTPUTS.map((output) => [output, undefined])),
             ...argsWithSecrets(args, JOIN_TOKEN_FIELDS),

@@ -1,4 +1,5 @@
 /** Validates the few inputs that the provider's `check` cannot judge. */
+import { describeExcess } from "../provider/inputs/limits";
 import { DATA_LOSS_FIELDS } from "../provider/inputs/retired-inputs";
 import type { Shape } from "../provider/inputs/shape";
 import { isMissing, isObject } from "../provider/model/raw-object";
@@ -10,11 +11,21 @@ import { ProgramError } from "./program-error";
 export function validateInput<T>(name: string, path: string, input: T, shape: Shape): T {
     return mapInput(input, (value) => {
         if (isMissing(value)) return value;
-        shape(value, path, (property, reason) => {
-            throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: \`${property}\` ${reason}` });
-        });
+        shape(value, path, (property, reason) => throwInvalid(name, property, reason));
         return value;
     }) as T;
+}
+
+/** Throws before Pulumi serialises an input that exceeds a limit. `check` measures what Outputs resolve to. */
+export function requireWithinLimits(name: string, args: object): void {
+    for (const [property, value] of Object.entries(args)) {
+        const excess = describeExcess(property, value);
+        if (excess !== undefined) throwInvalid(name, property, excess);
+    }
+}
+
+function throwInvalid(name: string, property: string, reason: string): never {
+    throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: \`${property}\` ${reason}` });
 }
 
 /** `check` migrates the retired values instead of refusing them, because `ignoreChanges` hands it stored ones too. */

@@ -94,7 +94,7 @@ function validateInputs(
         const reason = problem.reason.replace(/([.:])?\n\s*/g, (_, mark: string = ".") => `${mark} `);
         report.error(
             findSourceField(hostList, document, yamlPath, input),
-            `${problem.property} ${reason}${hintFor(problem, valueAt(inputs, input))}`,
+            `${problem.property} ${reason}${hintFor(problem, valueAt(inputs, input))}`.trimStart(),
         );
     }
     return problems.length === 0;

@@ -36,12 +36,11 @@ export const hostFiles = map(file, () => undefined);
 export function checkFileEntries(inputs: RawObject, report: ReportProblem): void {
     const { files } = inputs;
     if (!isObject(files)) return;
-    const paths = Object.keys(files);
-    for (const path of paths) {
+    for (const path of Object.keys(files)) {
         const property = `files[${quote(path)}]`;
         const problem = validateFilePath(path) ?? checkReservedPath(path, inputs);
         if (problem !== undefined) report(property, problem);
-        if (paths.some((other) => path.startsWith(`${other}/`)))
+        if ([...path.matchAll(/\//g)].some(({ index }) => Object.hasOwn(files, path.slice(0, index))))
             report(property, "is below another path in files, which is not a directory");
         checkContentSource(files[path], property, report);
     }
