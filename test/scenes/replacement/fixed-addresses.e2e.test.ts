@@ -10,9 +10,41 @@ import { describeEngine, type EndToEndScene } from "../e2e/scene";
 const NAMES = ["c1", "c2", "c3"] as const;
 /** The addresses of the guide are those of the simulation but for this. */
 const [NETWORK, SIMULATED] = ["10.0.1.", "10.77.0."];
-const [COMPONENT, GUIDE] = ['strategy: "in-place"', "before = [node]"].map((words) =>
-    guideProgram("docs/changing-nodes.md", words).replaceAll(NETWORK, SIMULATED),
-) as [string, string];
+const GUIDE = guideProgram("docs/changing-nodes.md", "before = [node]").replaceAll(NETWORK, SIMULATED);
+/** The same controllers in a component, which builds the chain itself. */
+const COMPONENT = `
+import * as aws from "@pulumi/aws";
+import * as pulumi from "@pulumi/pulumi";
+import { MkeControlPlane } from "pulumi-mke";
+
+const config = new pulumi.Config();
+
+new MkeControlPlane("controller", {
+  connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
+  hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
+  strategy: "in-place",
+  machine: (name, options, privateIp) => {
+    const args = {
+      ami: config.require("ami"),
+      instanceType: "m6i.xlarge",
+      subnetId: config.require("subnet"),
+      privateIp,
+      keyName: config.require("keyName"),
+      vpcSecurityGroupIds: [config.require("securityGroup")],
+      sourceDestCheck: false,
+      rootBlockDevice: { volumeSize: 50 },
+    };
+    return {
+      triggers: [
+        new aws.ec2.Instance(name, args, {
+          ...options,
+          replaceOnChanges: ["instanceType", "userData", "userDataBase64"],
+        }).id,
+      ],
+    };
+  },
+});
+`;
 const FIXED_HOST = "host: privateIp, triggers: [instance.id]";
 const CHAIN = "  before = [node];\n";
 const UNTIED = /its machine "controller-\S+" would be replaced while the node is still in the cluster/;

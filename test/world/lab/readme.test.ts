@@ -188,6 +188,8 @@ describeOnOwnLab("the adoption guide, followed from an empty folder", { controll
             [
                 `set -e; exec 2>&1; cd ${folder}/project; unset PULUMI_STACK`,
                 `export REPO=${await publishWorkingTree(folder)} PATH=${folder}/bin:$PATH PULUMI_SKIP_CONFIRMATIONS=true`,
+                // The README's project, with the guide's tarball instead of the git URL.
+                readmeBlock("mkdir").replace(/^(mkdir|npm) .*\n/gm, ""),
                 guideCommands("npm pack"),
                 guideCommands("pulumi stack init"),
                 "pulumi up --refresh --expect-no-changes",
