@@ -73,7 +73,9 @@ describeScenes("a changed host key at a dead node's address", __filename, [
         start: {
             ...PLAIN,
             ...atElasticIp("old"),
-            beforeAdoption: ({ sim }) => void sim.addLoadBalancer(ELASTIC_IP, ["w1"]),
+            beforeAdoption({ sim }) {
+                sim.addLoadBalancer(ELASTIC_IP, ["w1"]);
+            },
         },
         async play(scene) {
             scene.sim.addLoadBalancer(ELASTIC_IP, ["w2"]);
