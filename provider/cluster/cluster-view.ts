@@ -14,7 +14,7 @@ import { retrying } from "../basics/retry";
 import { withoutWaiting } from "../basics/retry-scope";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
-import { type ListedEtcdMember, requireHelperInMembers } from "./members";
+import { type ListedEtcdMember, reportRead, requireHelperInMembers } from "./members";
 import type { HeartbeatFacts, MemberIdentity } from "../model/membership/heartbeats";
 import { readNodesAndHeartbeats, type Subject } from "./heartbeats";
 import { queryMemberFailFast } from "./unresponsive-members";
@@ -69,7 +69,8 @@ export function readCluster(
     // After an outage, everything is read again, so that no fact is older than the others.
     const timeout = deadline.remaining;
     const read = (): Promise<ClusterFacts> => readClusterOnce(connection, options, Deadline.after(timeout));
-    return retrying(() => withoutWaiting(read), { waits: true, firstPause: false });
+    const attempt = (): Promise<ClusterFacts> => reportRead(connection, read, ({ members }) => members);
+    return retrying(() => withoutWaiting(attempt), { waits: true, firstPause: false });
 }
 
 async function readClusterOnce(

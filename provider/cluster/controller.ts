@@ -28,6 +28,7 @@ import { resolveLocalApiServer, RUNTIME_CONFIG } from "../adapters/kube/local-ap
 import type { Deadline } from "../basics/deadline";
 import { type HostFacts, registeredNodeName } from "../model/host";
 import type { HelperFacts } from "../model/cluster";
+import type { EtcdReading } from "../model/membership/etcd-reading";
 import { caFingerprint } from "../adapters/host/probe";
 import { readConfig, readYaml, type RuntimeConfig } from "./config-files";
 import { serviceCommandOf } from "./helper-binary";
@@ -70,6 +71,8 @@ export interface ClusterConnection {
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
     /** The helper's `k0sPath` as of now. Call it just before each use of the binary. */
     locateBinary(deadline: Deadline): Promise<string>;
+    /** Receives the result of each `readCluster` and `readMembers`. */
+    readonly onRead?: (reading: EtcdReading) => void;
     /** Call after a failure. Read-only operations reuse a recent inspection of the helper; this forces a new one. */
     invalidateCache(): void;
     /** Releases the helper's shared clients, which close soon after their last user has released them. */

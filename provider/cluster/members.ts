@@ -1,6 +1,7 @@
 import type { EtcdMembers } from "../adapters/etcd";
 import { ConnectionError } from "../basics/errors";
 import { type HelperFacts, memberIdToHex } from "../model/cluster";
+import type { MemberState } from "../model/membership/etcd-reading";
 import type { ClusterConnection } from "./controller";
 
 /** An etcd member as etcd lists it. */
@@ -11,11 +12,29 @@ export type ListedEtcdMember = EtcdMembers["members"][number];
  * ConnectionError if the helper has since left or now serves a different etcd cluster: a departing member keeps
  * responding briefly, but its list is no longer authoritative.
  */
-export async function readMembers({
-    helperControllerFacts,
-    etcd,
-}: Pick<ClusterConnection, "helperControllerFacts" | "etcd">): Promise<readonly ListedEtcdMember[]> {
-    return requireHelperInMembers(helperControllerFacts, await etcd.members());
+export function readMembers(
+    connection: Pick<ClusterConnection, "helperControllerFacts" | "etcd" | "onRead">,
+): Promise<readonly ListedEtcdMember[]> {
+    return reportRead(
+        connection,
+        async () => requireHelperInMembers(connection.helperControllerFacts, await connection.etcd.members()),
+        (members) => members.map(({ id, learner }) => ({ id, learner, health: "unknown" })),
+    );
+}
+
+/** Runs `read`, and passes the members that it found, or its failure, to `onRead`. */
+export async function reportRead<T>(
+    { onRead }: Pick<ClusterConnection, "onRead">,
+    read: () => Promise<T>,
+    membersOf: (result: T) => readonly MemberState[],
+): Promise<T> {
+    const startedAt = performance.now();
+    const result = await read().catch((error: unknown) => {
+        onRead?.({ members: undefined, startedAt });
+        throw error;
+    });
+    onRead?.({ members: membersOf(result), startedAt });
+    return result;
 }
 
 /** Returns the members of a list that has already been read. Throws like `readMembers` if the helper is not in it. */

@@ -244,6 +244,8 @@ export interface Progress {
     unreportedMoves?: FinishedMove[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
     keepsNode?: boolean;
+    /** k0s's data on the host was deleted. */
+    isErased?: true;
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
 }

@@ -2,10 +2,10 @@
 import { documentPath } from "../../basics/docs-path";
 import { type MemberRemoval, toleratesOneFailure } from "./quorum";
 
-/** For a cluster that has just responded. `countVoters` supplies the counts. */
-export function clusterHeadline(counts: Pick<MemberRemoval, "voters" | "healthy">): string {
+/** For a cluster that has just responded; otherwise `subject` must say when it did. `countVoters` supplies the counts. */
+export function clusterHeadline(counts: Pick<MemberRemoval, "voters" | "healthy">, subject = "cluster"): string {
     const tolerance = describeFaultTolerance({ canLoseController: toleratesOneFailure(counts) });
-    return `cluster: serving, with ${counts.healthy} of ${counts.voters} etcd voters healthy; ${tolerance}`;
+    return `${subject}: serving, with ${counts.healthy} of ${counts.voters} etcd voters healthy; ${tolerance}`;
 }
 
 export function describeFaultTolerance({ canLoseController }: { readonly canLoseController: boolean }): string {

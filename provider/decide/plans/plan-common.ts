@@ -6,14 +6,8 @@
  * names the section of docs/runbook.md that tells the user what to do.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import {
-    type ClusterFacts,
-    type Member,
-    memberIdFromHex,
-    tryParseMemberId,
-    memberIdToHex,
-    type NodeObject,
-} from "../../model/cluster";
+import { type Member, memberIdFromHex, tryParseMemberId, memberIdToHex, type NodeObject } from "../../model/cluster";
+import type { MemberState } from "../../model/membership/etcd-reading";
 import { type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { addressesOf, normalizeAddress } from "../../model/addresses";
@@ -237,7 +231,11 @@ export function ownershipAnnotationsOf(node: NodeObject | undefined): RecordedOw
 }
 
 /** Voters, and those of them proven healthy. */
-export function countVoters({ members }: Pick<ClusterFacts, "members">): Pick<MemberRemoval, "voters" | "healthy"> {
+export function countVoters({
+    members,
+}: {
+    readonly members: readonly MemberState[];
+}): Pick<MemberRemoval, "voters" | "healthy"> {
     const voters = members.filter((member) => !member.learner);
     return { voters: voters.length, healthy: voters.filter((member) => member.health === "healthy").length };
 }

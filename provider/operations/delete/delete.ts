@@ -101,6 +101,7 @@ export async function runDelete(run: Run, state: NodeOutputs, { isEarly = false 
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", remove)).catch((error: unknown) => {
         throw isFailure(error) ? withAdviceOnFailure(error, node) : error;
     });
+    run.clusterOf(state.clusterId).changes.finished.add(state.host);
     run.drainMemoryOf(state.clusterId ?? "").softTaints.delete(state.nodeName);
     run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
 }

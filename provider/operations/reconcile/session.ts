@@ -32,6 +32,7 @@ import { parseLostHosts } from "../../model/recovery/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
 import { withJoinVersion } from "../../model/versions/upgrade";
 import { withCredentials } from "../../run/permissions";
+import { resourceKeyOf } from "../../run/program";
 import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
@@ -192,6 +193,7 @@ export async function openSession(
         },
     };
     const releaseTarget = target.keepOpen();
+    const startedAt = performance.now();
     const cluster = await withProgressLog(
         log,
         "finding a helper controller",
@@ -199,9 +201,12 @@ export async function openSession(
         (deadline) => connectCluster(request, deadline),
     ).catch((error: unknown) => {
         releaseTarget();
+        const clusterId = run.clusterIdOf({ ...inputs, clusterId: expectedCluster.clusterId });
+        run.clusterOf(clusterId).changes.recordReading({ members: undefined, startedAt });
         throw node.rejections?.error ?? error;
     });
     node.reachedClusterId = cluster.helperControllerFacts.clusterId;
+    run.reachedClusterIds.set(resourceKeyOf(inputs), node.reachedClusterId);
     retryWindowOf(node).reachedHosts.add(cluster.helperController.address);
     return {
         node,
@@ -210,7 +215,7 @@ export async function openSession(
         log,
         target,
         probe,
-        cluster,
+        cluster: { ...cluster, onRead: run.clusterOf(node.reachedClusterId).changes.recordReading },
         // A worker that requests a newer minor version than the cluster runs joins with the cluster's version first.
         inputs: withJoinVersion(inputs, cluster.helperControllerFacts.k0sVersion),
         isOnlyController: cluster.helperController.address === inputs.host,

@@ -57,6 +57,7 @@ export const resetHost = loggedStage(
         const report = await target.reset(path, await planResetScope(machine, deadline), deadline);
         handleResetReport(machine, "resetting", report);
         const { exitCode, output = "" } = report;
+        if (exitCode === 0) machine.progress.isErased = true;
         if (output.includes("reboot is recommended")) {
             log.line(`k0s recommends rebooting ${inputs.host} to complete the reset`, "quiet");
         }
@@ -83,6 +84,7 @@ export const cleanFolders = stage(
             deadline,
         );
         handleResetReport(machine, "cleaning folders", report);
+        progress.isErased = true;
         // Do this even if the stored inputs enable no upgrades. Pulumi does not save the inputs of a failed update, but
         // a failed upgrade may have left binaries on the host.
         await removeUpgradeFiles(machine, deadline);

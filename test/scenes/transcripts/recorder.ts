@@ -12,6 +12,7 @@ const RECORD_VARIABLE = "RECORD_TRANSCRIPTS";
 const VARIABLE_TEXT: readonly (readonly [RegExp, string])[] = [
     [/\b\d+\.\d s\b/g, "N s"],
     [/\b(for|since|ago|after) \d+ (s|min)\b(?! the)/g, "$1 N $2"],
+    [/\b\d+ s earlier\b/g, "N s earlier"],
     [/\d{4}-\d\d-\d\dT[\d:.-]+Z/g, "TIME"],
     [/127\.0\.0\.1:\d+/g, "127.0.0.1:PORT"],
     [/SHA256:[\w+/]{43}/g, "SHA256:FINGERPRINT"],
@@ -26,14 +27,22 @@ export class Recorder {
 
     constructor(private readonly engine: Engine) {}
 
-    /** Starts the file `name`.txt. Returns a function that runs a command and appends its output. */
-    scene(name: string, situation: string): (command: string, action: () => Promise<unknown>) => Promise<void> {
+    /**
+     * Starts the file `name`.txt. Returns a function that runs a command and appends its output. `isConcurrent`: several
+     * nodes join or leave, in any order.
+     */
+    scene(
+        name: string,
+        situation: string,
+        { isConcurrent = false } = {},
+    ): (command: string, action: () => Promise<unknown>) => Promise<void> {
         this.transcripts.set(name, `# ${situation}\n`);
         return async (command, action) => {
             const start = this.engine.output.length;
             const error = await action().then(() => undefined, String);
             assert.match(error ?? "code: 0", /\bcode: -?\d+/, "the command did not run");
-            const blocks = this.diagnosticsOf(this.engine.output.slice(start).join(""));
+            const printed = this.diagnosticsOf(this.engine.output.slice(start).join(""));
+            const blocks = isConcurrent ? printed.map(withoutOrderOfNodes) : printed;
             const diagnostics =
                 error !== undefined && command.endsWith("pulumi preview") ? findingsOfFailedPreview(blocks) : blocks;
             // The code of a failure depends on the version of the CLI.
@@ -78,6 +87,14 @@ export class Recorder {
 /** Pulumi prints its own messages and the provider's standard output in random order. */
 function withFailureLast(block: string): string {
     return block.replace(/(\n {4}error: update failed)(\n.*)/s, "$2$1");
+}
+
+/** The summary after a controller's join or removal depends on how far the other nodes are. */
+function withoutOrderOfNodes(block: string): string {
+    return block.replace(
+        /^( {4}\S+: cluster, N s earlier: serving, with) \d+ of \d+ (etcd voters healthy).*(\n {6}.*)+/gm,
+        "$1 N of N $2; …\n      (the hosts that have joined, were erased and are still to leave)",
+    );
 }
 
 function normalize(line: string): string {

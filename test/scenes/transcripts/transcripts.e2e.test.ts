@@ -90,7 +90,9 @@ describeEngine("what Pulumi prints", (start) => {
         await run("pulumi preview", preview(updated));
         await run(UP, up(updated));
 
-        run = recorder.scene("controller-replacement", "Each of the three controllers gets a new machine.");
+        run = recorder.scene("controller-replacement", "Each of the three controllers gets a new machine.", {
+            isConcurrent: true,
+        });
         const replaced = { ...updated, "controller-1": "c4", "controller-2": "c5", "controller-3": "c6" };
         await run(OFFLINE, previewOffline(replaced));
         await run("pulumi preview", preview(replaced));
@@ -146,6 +148,7 @@ describeEngine("what Pulumi prints", (start) => {
         run = recorder.scene(
             "waiting-nodes",
             "controller-1 and worker-3 get new machines, but the budget blocks the drain of worker-3.",
+            { isConcurrent: true },
         );
         const replaced = { ...nodes, "controller-1": "c2", "worker-3": ["w5", nodes["worker-3"][1]] } satisfies Record<
             string,

@@ -7,7 +7,7 @@ const CRASH =
 
 export function errorViolations(message: string): string[] {
     if (!PROVIDER_ERROR.test(message) || CRASH.test(message)) return [`an error is not clear: ${message}`];
-    // The evidence is indented.
-    const advice = message.split("\n").filter((line, index) => index > 0 && !line.startsWith(" "));
+    // The evidence is indented, and the summary of the cluster is no advice.
+    const advice = message.split("\n").filter((line, index) => index > 0 && !/^( |cluster[,:] )/.test(line));
     return advice.join() === "Nothing was changed on this node." ? [`an error has no next step: ${message}`] : [];
 }
