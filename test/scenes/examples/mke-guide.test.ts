@@ -122,7 +122,7 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
 /** Runs the guide's commands in their order, in the current directory. */
 class Terminal {
     /** The commands that are left. */
-    readonly commands = commandsOf(GUIDE);
+    readonly commands = [...commandsOf(GUIDE)];
 
     /** Gives MkeConfig's entries the keys and the bastion that reach the simulated hosts. */
     constructor(
