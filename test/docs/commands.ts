@@ -30,7 +30,6 @@ const README_IN_LAB = cannot("it needs lab machines", {
 });
 const DRIFT = e2e("examples/guides", "commandsOf(DRIFT)");
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
-const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
 const ADOPTING = e2e("examples/adopting-guide", "await engine.up(programOf(scene))");
 const MKE_GUIDE = example("mke-guide", "commandsOf(GUIDE)");
 const MKE_EXPORT = [
@@ -139,7 +138,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "docs/clusters.md": [
         ["mkectl init > mke4.yaml", cannot("mkectl is not public")],
         ["mkectl apply -f mke4.yaml", cannot("mkectl is not public")],
-        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE)],
         [
             "k0s install controller --enable-worker --config /etc/k0s/k0s.yaml",
             cannot(MACHINE, { file: "test/world/lab/first-controller.sh", words: "k0s" }),
@@ -170,12 +168,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ),
     ],
     "docs/upgrades.md": [
-        [
-            "k0s kubectl apply -f plan.yaml",
-            cannot(MACHINE, { file: OTHERS_AT_WORK, words: "plan autopilot is unfinished" }),
-        ],
-        [`k0s kubectl get plan autopilot -o jsonpath='{.status.state}{"\\n"}'`, cannot(MACHINE)],
-        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE, { file: OTHERS_AT_WORK, words: "k0sctl" })],
         ["mkectl upgrade --upgrade-version 4.2.2 --config-out mke4.yaml", cannot("mkectl is not public")],
     ],
     "docs/security.md": [
