@@ -162,6 +162,8 @@ export interface NodeObject {
     readonly finalizers?: readonly string[];
     /** Absent until they are assigned. */
     readonly podCidrs?: readonly string[];
+    /** What it offers to pods, by resource name. Absent until the kubelet has reported it. */
+    readonly allocatable?: Readonly<Record<string, number>>;
     readonly unschedulable: boolean;
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */

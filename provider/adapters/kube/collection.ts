@@ -1,6 +1,6 @@
 /**
- * A cluster-wide collection, such as the Nodes, that is read many times per node of a rollout. Listing it each time
- * would make the cost of a rollout quadratic, so a large collection is listed once and then updated through a watch.
+ * A collection, such as the Nodes or a namespace's pods, that is read many times per node of a rollout. Listing it each
+ * time would make the cost of a rollout quadratic, so a large one is listed once and then updated through a watch.
  *
  * A read is as fresh as a list. It first asks the API server for the current resourceVersion, and then
  * watches from the last known one until an event or a bookmark has reached the current one. No watch stays open between
@@ -46,6 +46,7 @@ interface Changes<T> {
 export class Collection<T> {
     private view: View<T> | undefined;
     private failedWatches = 0;
+    private firstList: Promise<readonly T[]> | undefined;
     private readonly batcher = new ReadBatcher<undefined, readonly T[]>(() => this.update());
 
     constructor(
@@ -55,7 +56,10 @@ export class Collection<T> {
     ) {}
 
     /** Includes every change that was committed before the call. */
-    read(): Promise<readonly T[]> {
+    async read(): Promise<readonly T[]> {
+        if (this.firstList === undefined) return (this.firstList = this.list());
+        // Only the first list shows whether the collection is large. Its failure is reported to its own caller.
+        await this.firstList.catch(() => undefined);
         return this.view === undefined ? this.list() : this.batcher.read(undefined);
     }
 
@@ -116,6 +120,16 @@ export class Collection<T> {
         await this.requester.readLines(`${this.path}?${query}`, onEvent).catch(() => undefined);
         return result;
     }
+}
+
+/** The collections of one kind, such as one for each namespace, by path. */
+export function collectionsOf<T>(requester: KubeRequester, parse: Parse<T>): (path: string) => Collection<T> {
+    const byPath = new Map<string, Collection<T>>();
+    return (path) => {
+        const collection = byPath.get(path) ?? new Collection(requester, path, parse);
+        byPath.set(path, collection);
+        return collection;
+    };
 }
 
 function applyChanges<T>(view: View<T>, { version, byKey: changed }: Changes<T>): View<T> {

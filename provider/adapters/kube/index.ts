@@ -34,7 +34,6 @@ import type {
     PersistentVolume,
     WorkloadOwner,
     WorkloadPod,
-    Resources,
 } from "../../model/drains/workloads";
 
 export type { BudgetStatus, DisruptionBudget } from "../../model/drains/workloads";
@@ -176,8 +175,8 @@ export interface KubeSystem {
 /** pulumi-mke never detaches a volume. */
 export interface KubeStorage {
     attachments(): Promise<readonly VolumeAttachment[]>;
-    /** How many volumes each CSI driver can attach, by its name. Undefined if the Node has no CSINode. */
-    attachLimitsOn(nodeName: string): Promise<ReadonlyMap<string, number | undefined> | undefined>;
+    /** How many volumes each CSI driver can attach, by the names of the Node and the driver. */
+    attachLimits(): Promise<ReadonlyMap<string, ReadonlyMap<string, number | undefined>>>;
     claim(claim: ObjectName): Promise<Claim | undefined>;
     /** Does nothing if the claim is missing or has another UID. */
     deleteClaim(claim: ObjectName & { readonly uid: string }): Promise<void>;
@@ -206,9 +205,10 @@ export interface KubeWorkloads {
     unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]>;
     /** Reads an owner of any kind. Undefined if the API server cannot tell whether it exists. */
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined>;
+    /** The owner of an owner, as `findOwner` or a list has last shown it. Undefined if it has none, or cannot be read. */
+    controllerOf(owner: WorkloadOwner): Promise<WorkloadOwner | undefined>;
     /** The StatefulSets in the namespace that `controller` owns. */
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
-    allocatableOn(nodeName: string): Promise<Resources>;
     balancedServices(): Promise<readonly BalancedService[]>;
     /** The handler of each RuntimeClass, by name. */
     runtimeHandlers(): Promise<ReadonlyMap<string, string>>;

@@ -1,9 +1,14 @@
 /** Reads the owner of a pod, whatever its kind. API discovery supplies the path of a custom resource. */
+import { recover } from "../../basics/errors";
 import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from "../../model/drains/workloads";
 import { parseSelectorRequirements } from "./budgets";
+import { type Collection, collectionsOf } from "./collection";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
-import type { KubeRequester } from "./requester";
+import type { KubeRequester, Parse } from "./requester";
+
+/** After this many single reads of one kind in one namespace, `controllerOf` lists the rest. */
+const MAX_SINGLE_READS = 10;
 
 const DELETED: OwnerObject = {
     isDeleted: true,
@@ -22,14 +27,60 @@ interface ApiResource {
     readonly isNamespaced: boolean;
 }
 
+interface Owned {
+    readonly name: string;
+    readonly owner: WorkloadOwner | undefined;
+}
+
 export class OwnerClient {
     private readonly resourcesByApiVersion = new Map<string, readonly ApiResource[]>();
+    /** By `keyOf` the owned object. */
+    private readonly controllers = new Map<string, WorkloadOwner | undefined>();
+    /** By `keyOf` an object without a name. */
+    private readonly kinds = new Map<string, { reads: number; listing?: Promise<void> }>();
+    private readonly statefulSetsAt: (path: string) => Collection<Owned>;
 
-    constructor(protected readonly requester: KubeRequester) {}
+    constructor(protected readonly requester: KubeRequester) {
+        this.statefulSetsAt = collectionsOf(requester, parseOwned);
+    }
 
     /** Undefined if the API server does not serve the owner's kind, or fails to return a custom resource. */
     async findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
-        if (!isBuiltIn(owner)) return unlessRejected(this.findCustom(owner));
+        const object = await (isBuiltIn(owner) ? this.findBuiltIn(owner) : unlessRejected(this.findCustom(owner)));
+        if (object?.isDeleted === false) this.controllers.set(keyOf(owner), object.owner);
+        return object;
+    }
+
+    async controllerOf(owner: WorkloadOwner): Promise<WorkloadOwner | undefined> {
+        const [key, kindKey] = [keyOf(owner), keyOf({ ...owner, name: "" })];
+        if (this.controllers.has(key)) return this.controllers.get(key);
+        const kind = this.kinds.get(kindKey) ?? { reads: 0 };
+        this.kinds.set(kindKey, kind);
+        kind.reads += 1;
+        // Whatever a failed list omits is read singly.
+        if (kind.reads > MAX_SINGLE_READS)
+            await (kind.listing ??= recover(this.listControllers(owner), "any", () => undefined));
+        if (!this.controllers.has(key)) await this.findOwner(owner);
+        return this.controllers.get(key);
+    }
+
+    async statefulSetsOf(controller: WorkloadOwner): Promise<WorkloadOwner[]> {
+        const { namespace } = controller;
+        const path = `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/statefulsets`;
+        return (await this.statefulSetsAt(path).read())
+            .filter(({ owner }) => owner !== undefined && workloadName(owner) === workloadName(controller))
+            .map(({ name }) => ({ apiVersion: "apps/v1", kind: "StatefulSet", namespace, name }));
+    }
+
+    private async listControllers(example: WorkloadOwner): Promise<void> {
+        const resource = await this.resourceOf(example);
+        if (resource === undefined) return;
+        const parse: Parse<Owned> = (json) => parseOwned(json, example.namespace);
+        for (const { name, owner } of await this.requester.listRaw(pathOf({ ...example, name: "" }, resource), parse))
+            this.controllers.set(keyOf({ ...example, name }), owner);
+    }
+
+    private async findBuiltIn(owner: WorkloadOwner): Promise<OwnerObject> {
         const object = await this.read(builtInPathOf(owner));
         if (object === undefined || object.object("metadata").has("deletionTimestamp")) return DELETED;
         const spec = object.object("spec");
@@ -44,26 +95,13 @@ export class OwnerClient {
         };
     }
 
-    async statefulSetsOf(controller: WorkloadOwner): Promise<WorkloadOwner[]> {
-        const { namespace } = controller;
-        const path = `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/statefulsets`;
-        const sets = await this.requester.listRaw(path, (json) => {
-            const metadata = JsonReader.of(json).object("metadata");
-            return { name: metadata.requiredString("name"), owner: parseControllingOwner(metadata) };
-        });
-        return sets
-            .filter(({ owner }) => owner !== undefined && workloadName(owner) === workloadName(controller))
-            .map(({ name }) => ({ apiVersion: "apps/v1", kind: "StatefulSet", namespace, name }));
-    }
-
     private async findCustom(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
-        const resources = await this.discover(owner.apiVersion);
-        const resource = resources.find(({ name, kind }) => kind === owner.kind && !name.includes("/"));
+        const resource = await this.resourceOf(owner);
         if (resource === undefined) return undefined;
         const path = pathOf(owner, resource);
         const metadata = (await this.read(path))?.object("metadata");
         if (metadata === undefined || metadata.has("deletionTimestamp")) return DELETED;
-        const hasScale = resources.some(({ name }) => name === `${resource.name}/scale`);
+        const hasScale = (await this.discover(owner.apiVersion)).some(({ name }) => name === `${resource.name}/scale`);
         const scale = hasScale ? await unlessRejected(this.read(`${path}/scale`)) : undefined;
         return {
             ...DELETED,
@@ -72,6 +110,12 @@ export class OwnerClient {
             replicas: scale && (scale.object("spec").integer("replicas") ?? 0),
             owner: parseControllingOwner(metadata, owner.namespace),
         };
+    }
+
+    private async resourceOf(owner: WorkloadOwner): Promise<ApiResource | undefined> {
+        return (await this.discover(owner.apiVersion)).find(
+            ({ name, kind }) => kind === owner.kind && !name.includes("/"),
+        );
     }
 
     private async discover(apiVersion: string): Promise<readonly ApiResource[]> {
@@ -112,8 +156,17 @@ export function builtInPathOf(owner: WorkloadOwner): string {
 }
 
 function pathOf({ apiVersion, namespace, name }: WorkloadOwner, resource: Omit<ApiResource, "kind">): string {
-    const segments = [...(resource.isNamespaced ? ["namespaces", namespace] : []), resource.name, name];
+    const segments = [...(resource.isNamespaced ? ["namespaces", namespace] : []), resource.name, name].filter(Boolean);
     return `${groupPathOf(apiVersion)}/${segments.map(encodeURIComponent).join("/")}`;
+}
+
+function keyOf(owner: WorkloadOwner): string {
+    return `${owner.apiVersion} ${workloadName(owner)}`;
+}
+
+function parseOwned(json: unknown, namespace?: string): Owned {
+    const metadata = JsonReader.of(json).object("metadata");
+    return { name: metadata.requiredString("name"), owner: parseControllingOwner(metadata, namespace) };
 }
 
 /** `namespace` must be given for a cluster-scoped object. */

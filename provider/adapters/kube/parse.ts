@@ -10,6 +10,7 @@ import {
 import { tolerates, type Toleration } from "../../model/checks/system-pods";
 import type { GracePeriod } from "../../model/drains/workloads";
 import { JsonReader } from "./json-reader";
+import { parseResources } from "./placement";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 import { withoutInheritedOwner } from "../../model/membership/node-identity";
 import type { Parse } from "./requester";
@@ -38,6 +39,7 @@ export const parseNode: Parse<NodeObject> = (json) => {
         taints: spec.list("taints").map(parseTaint),
         resourceVersion: metadata.string("resourceVersion") ?? "",
         ...(metadata.time("deletionTimestamp") !== undefined && { deleting: true }),
+        ...(status.has("allocatable") && { allocatable: parseResources(status, "allocatable") }),
         ...omitUndefined({
             createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || undefined,
             bootId: status.object("nodeInfo").string("bootID") || undefined,

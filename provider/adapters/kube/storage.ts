@@ -22,24 +22,20 @@ const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";
 export class StorageClient implements KubeStorage {
     private readonly allVolumes: Collection<PersistentVolume>;
     private readonly allAttachments: Collection<VolumeAttachment>;
+    private readonly allCsiNodes: Collection<ReturnType<typeof parseCsiNode>>;
 
     constructor(private readonly requester: KubeRequester) {
         this.allVolumes = new Collection(requester, VOLUMES_PATH, parseVolume);
         this.allAttachments = new Collection(requester, ATTACHMENTS_PATH, parseAttachment);
+        this.allCsiNodes = new Collection(requester, "/apis/storage.k8s.io/v1/csinodes", parseCsiNode);
     }
 
     async attachments(): Promise<readonly VolumeAttachment[]> {
         return (await ignoringStatuses([NOT_FOUND], this.allAttachments.read())) ?? [];
     }
 
-    attachLimitsOn(nodeName: string): ReturnType<KubeStorage["attachLimitsOn"]> {
-        const path = `/apis/storage.k8s.io/v1/csinodes/${encodeURIComponent(nodeName)}`;
-        return this.requester.findRaw(path, (json) => {
-            const drivers = JsonReader.of(json).object("spec").list("drivers");
-            return new Map(
-                drivers.map((one) => [one.requiredString("name"), one.object("allocatable").integer("count")]),
-            );
-        });
+    async attachLimits(): ReturnType<KubeStorage["attachLimits"]> {
+        return new Map(await ignoringStatuses([NOT_FOUND], this.allCsiNodes.read()));
     }
 
     claim({ namespace, name }: ObjectName): Promise<Claim | undefined> {
@@ -154,6 +150,15 @@ export function parseVolume(json: unknown): PersistentVolume {
         ...(hostSource && { hostPath: spec.object(hostSource).string("path") ?? "" }),
         ...(isBound && { claim: `${claim.requiredString("namespace")}/${claim.requiredString("name")}` }),
     };
+}
+
+function parseCsiNode(json: unknown): [nodeName: string, limits: ReadonlyMap<string, number | undefined>] {
+    const node = JsonReader.of(json);
+    const drivers = node.object("spec").list("drivers");
+    const limits = drivers.map(
+        (one) => [one.requiredString("name"), one.object("allocatable").integer("count")] as const,
+    );
+    return [node.object("metadata").requiredString("name"), new Map(limits)];
 }
 
 function parseAttachment(json: unknown): VolumeAttachment {

@@ -3,12 +3,14 @@ import { sha256Hex } from "../../basics/hash";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { BalancedService } from "../../model/drains/balanced-service";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
-import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/drains/workloads";
-import { parsePlacement, parseResources } from "./placement";
+import { type Crash, hasFinished, type WorkloadPod } from "../../model/drains/workloads";
+import { parsePlacement } from "./placement";
+import { Collection, collectionsOf } from "./collection";
 import { JsonReader } from "./json-reader";
-import type { KubeWorkloads } from "./index";
+import { type KubeWorkloads, PAGE_SIZE } from "./index";
 import { OwnerClient, parseControllingOwner } from "./owners";
 import { findCondition, parsePod } from "./parse";
+import { parseListPage } from "./requester";
 import { parseBalancedService } from "./services";
 import { findPodFault } from "./system";
 
@@ -16,34 +18,32 @@ const FIRST_BACK_OFF_MS = 10_000;
 
 /** Reads pods and their owners. */
 export class WorkloadClient extends OwnerClient implements KubeWorkloads {
+    private readonly podsAt = collectionsOf(this.requester, parseWorkloadPod);
+    private readonly services = new Collection(this.requester, "/api/v1/services", parseBalancedService);
+    /** The URLs of the selections that have exceeded one page. */
+    private readonly largeSelections = new Set<string>();
+
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]> {
         return this.requester.listRaw("/api/v1/pods", parseWorkloadPod, { fieldSelector: `spec.nodeName=${nodeName}` });
     }
 
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]> {
-        const query = selector.length === 0 ? {} : { labelSelector: formatSelector(selector) };
-        return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, query);
+        if (selector.length === 0) return this.podsAt(podsPath(namespace)).read();
+        const query = { labelSelector: formatSelector(selector) };
+        return this.selectPods(podsPath(namespace), query, ({ labels }) => matchesSelector(labels, selector));
     }
 
     allPods(): Promise<readonly WorkloadPod[]> {
-        return this.requester.listRaw("/api/v1/pods", parseWorkloadPod);
+        return this.podsAt("/api/v1/pods").read();
     }
 
     unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]> {
         const path = namespace === undefined ? "/api/v1/pods" : podsPath(namespace);
-        return this.requester.listRaw(path, parseWorkloadPod, { fieldSelector: "spec.nodeName=" });
-    }
-
-    allocatableOn(nodeName: string): Promise<Resources> {
-        return this.requester.request(async ({ get }) => {
-            const node = JsonReader.of(JSON.parse(await get(`/api/v1/nodes/${encodeURIComponent(nodeName)}`)));
-            return parseResources(node.object("status"), "allocatable");
-        });
+        return this.selectPods(path, { fieldSelector: "spec.nodeName=" }, ({ nodeName }) => nodeName === undefined);
     }
 
     async balancedServices(): Promise<readonly BalancedService[]> {
-        const services = await this.requester.listRaw("/api/v1/services", parseBalancedService);
-        return services.filter((service) => service !== undefined);
+        return (await this.services.read()).filter((service) => service !== undefined);
     }
 
     async runtimeHandlers(): Promise<ReadonlyMap<string, string>> {
@@ -67,6 +67,23 @@ export class WorkloadClient extends OwnerClient implements KubeWorkloads {
                 ).length > 0;
             return (await hasAny("pods")) || hasAny("persistentvolumeclaims");
         });
+    }
+
+    /** The API server selects up to one page. A larger selection is taken from a watched collection, with `matches`. */
+    private async selectPods(
+        path: string,
+        query: Readonly<Record<string, string>>,
+        matches: (pod: WorkloadPod) => boolean,
+    ): Promise<readonly WorkloadPod[]> {
+        const url = `${path}?${new URLSearchParams({ ...query, limit: String(PAGE_SIZE) }).toString()}`;
+        if (!this.largeSelections.has(url)) {
+            const page = await this.requester.request(async ({ get }) =>
+                parseListPage(JSON.parse(await get(url)), parseWorkloadPod),
+            );
+            if (!page.metadata?.continue) return page.items;
+            this.largeSelections.add(url);
+        }
+        return (await this.podsAt(path).read()).filter(matches);
     }
 }
 

@@ -92,9 +92,7 @@ export function findShortage(
         byOwner.set(key, [...(byOwner.get(key) ?? []), pod]);
     }
     for (const pods of [...byOwner.values(), ...(byOwner.size > 1 ? [displaced] : [])]) {
-        const suitable = rooms.filter(({ node }) =>
-            pods.some((pod) => matchesNodeAffinity(node, pod) && areTaintsTolerated(node, pod)),
-        );
+        const suitable = rooms.filter(({ node }) => admitsAny(node, pods));
         if (suitable.length === 0) return { pods };
         for (const resource of new Set([...pods.flatMap(({ placement }) => Object.keys(placement.requests)), "pods"])) {
             const users = pods.filter((pod) => requested([pod], resource) > 0);
@@ -102,6 +100,10 @@ export function findShortage(
         }
     }
     return undefined;
+}
+
+export function admitsAny(node: NodeObject, pods: readonly WorkloadPod[]): boolean {
+    return pods.some((pod) => matchesNodeAffinity(node, pod) && areTaintsTolerated(node, pod));
 }
 
 function mayHold(rooms: readonly NodeRoom[], pods: readonly WorkloadPod[], resource: string): boolean {

@@ -33,6 +33,7 @@ import type { Subject } from "../workloads/refuse-losses";
 import { toReplicaClaim } from "../workloads/volume-evidence";
 import { reachVolumes, readSteadyNodes } from "./hosts";
 import { readMoveRecords } from "./move-records";
+import { nodePodsReader } from "../workloads/fit-reader";
 import { readMisfit } from "./pod-fit";
 import { RIVAL_ADVICE } from "./rival-volumes";
 
@@ -105,10 +106,11 @@ class MovePlanner {
         // The successors have not joined yet.
         if (isDryRun && (handover?.kind ?? "replacement") === "replacement") return undefined;
         const reasons: string[] = [];
+        const podsOn = nodePodsReader(this.operation.cluster.kube);
         const candidates = await this.candidatesFor(group, users);
         for (const node of candidates) {
             const reason =
-                (await readMisfit(this.operation, users, node, { nodes: this.nodes, pods: this.pods })) ??
+                (await readMisfit(this.operation, users, node, { nodes: this.nodes, pods: this.pods }, podsOn)) ??
                 findVolumeConflict(volumes, users, node, this.allVolumes) ??
                 (isDryRun ? undefined : await this.allocate(node, measured));
             if (reason === undefined) {

@@ -1,4 +1,4 @@
-import type { Kube } from "../../adapters/kube";
+import type { Kube, KubeStorage } from "../../adapters/kube";
 import { claimsOf } from "../../decide/workloads/volumes";
 import type { Resources, WorkloadPod } from "../../model/drains/workloads";
 
@@ -7,13 +7,14 @@ export class AttachLimits {
     private readonly countedClaims = new Set<string>();
 
     private constructor(
-        private readonly kube: Kube,
         private readonly driverByClaim: ReadonlyMap<string | undefined, string | undefined>,
+        private readonly limitsByNode: Awaited<ReturnType<KubeStorage["attachLimits"]>>,
     ) {}
 
     static async read(kube: Kube, displaced: readonly WorkloadPod[]): Promise<AttachLimits> {
-        const volumes = displaced.some(({ claims }) => claims.length > 0) ? await kube.storage.volumes() : [];
-        return new AttachLimits(kube, new Map(volumes.map(({ claim, driver }) => [claim, driver])));
+        if (displaced.every(({ claims }) => claims.length === 0)) return new AttachLimits(new Map(), new Map());
+        const [volumes, limits] = await Promise.all([kube.storage.volumes(), kube.storage.attachLimits()]);
+        return new AttachLimits(new Map(volumes.map(({ claim, driver }) => [claim, driver])), limits);
     }
 
     /** Pods on one Node share an attachment, so a claim counts only for its first pod in any call. */
@@ -31,9 +32,9 @@ export class AttachLimits {
     }
 
     /** As for the scheduler, a driver that reports no limit has none. */
-    async allocatableOn(nodeName: string): Promise<Resources> {
+    allocatableOn(nodeName: string): Resources {
         const drivers = [...new Set(this.driverByClaim.values())].filter((driver) => driver !== undefined);
-        const limits = drivers.length === 0 ? undefined : await this.kube.storage.attachLimitsOn(nodeName);
+        const limits = this.limitsByNode.get(nodeName);
         return Object.fromEntries(drivers.map((driver) => [resourceOf(driver), limits?.get(driver) ?? Infinity]));
     }
 }

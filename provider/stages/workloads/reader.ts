@@ -76,6 +76,7 @@ export class WorkloadReader {
                 ownerKind === "Job" && state !== "ended" && name.startsWith(`${workload.name}-`),
         );
         for (const pod of candidates) {
+            if (!(await this.mayOwn(workload, pod.owner))) continue;
             const owners = await this.ownersOf(pod, workloadName(workload));
             if (owners.map(workloadName).includes(workloadName(workload))) pods.push(pod);
         }
@@ -90,6 +91,14 @@ export class WorkloadReader {
             pods,
             jobPod,
         };
+    }
+
+    /** Rules out another workload's pod without reading its owners again. A custom resource has no selector to do so. */
+    private async mayOwn(workload: WorkloadOwner, owner: WorkloadOwner | undefined, depth = 0): Promise<boolean> {
+        if (owner === undefined || depth === MAX_OWNER_DEPTH) return false;
+        if (workloadName(owner) === workloadName(workload)) return true;
+        if (WORKLOAD_KINDS.includes(owner.kind)) return false;
+        return this.mayOwn(workload, await this.api.controllerOf(owner), depth + 1);
     }
 
     /**

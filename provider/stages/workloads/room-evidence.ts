@@ -7,7 +7,7 @@ import { listEarlierDrains } from "../../decide/workloads/concurrent-drains";
 import { selectDisplaced, selectUnreplaced } from "../../decide/workloads/displaced";
 import type { Evidence } from "../../decide/workloads/losses";
 import { isPinned } from "../../decide/workloads/placement";
-import { findShortage, mayBeEdited, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
+import { admitsAny, findShortage, mayBeEdited, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
 import { expectsNewNode } from "../../decide/workloads/successors";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
@@ -16,7 +16,7 @@ import type { WorkloadPod } from "../../model/drains/workloads";
 import { hasHook } from "../hooks";
 import { AttachLimits } from "./attach-limits";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
-import { withListedRequests } from "./fit-reader";
+import { nodePodsReader, withListedRequests } from "./fit-reader";
 import { remainingOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
 import { WorkloadReader } from "./reader";
@@ -79,7 +79,7 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
     return { pinned, displaced, rooms, hasJoinToken, mayChange };
 }
 
-/** Reads one Node after another, until the pods fit. Undefined if that takes too long, which proves no shortage. */
+/** Reads Nodes, suitable ones first, until the pods fit. Undefined if that takes too long, which proves no shortage. */
 async function readRooms(
     { cluster: { kube }, departures, inputs, log, isDryRun = false }: Subject,
     candidates: readonly NodeObject[],
@@ -89,27 +89,25 @@ async function readRooms(
 ): Promise<NodeRoom[] | undefined> {
     const deadline = Deadline.afterSeconds(inputs.timeouts.api);
     const rooms: NodeRoom[] = [];
+    const podsOn = nodePodsReader(kube);
     // A NotReady Node counts, as does one that pulumi-mke has cordoned, because the run may return it to service.
-    for (const node of candidates) {
-        if (node.unschedulable && !(CORDON_ANNOTATION in node.annotations)) continue;
-        if (findShortage(displaced, rooms) === undefined) break;
+    let unread = candidates.filter((node) => !node.unschedulable || CORDON_ANNOTATION in node.annotations);
+    for (;;) {
+        const shortage = findShortage(displaced, rooms);
+        const node = shortage && (unread.find((one) => admitsAny(one, shortage.pods)) ?? unread[0]);
+        if (node === undefined) return rooms;
         throwIfCancelled(STAGE);
         if (deadline.expired) {
             log.warn("the room for its pods is not checked: reading the Nodes took longer than `timeouts.api`");
             return undefined;
         }
-        const [pods, allocatable, attachable] = await Promise.all([
-            kube.workloads.podsOn(node.name),
-            kube.workloads.allocatableOn(node.name),
-            limits.allocatableOn(node.name),
-        ]);
+        unread = unread.filter((other) => other !== node);
         rooms.push({
             node,
-            pods: limits.withRequests(pods),
-            allocatable: { ...allocatable, ...attachable },
+            pods: limits.withRequests(await podsOn(node.name)),
+            allocatable: { ...node.allocatable, ...limits.allocatableOn(node.name) },
             isUnmanagedWorker: unmanaged.has(node),
             mayBeEdited: isDryRun && mayBeEdited(node, departures()),
         });
     }
-    return rooms;
 }

@@ -77,7 +77,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         disruptionBudgets: async () => [],
         storage: {
             attachments: async () => [],
-            attachLimitsOn: async () => undefined,
+            attachLimits: async () => new Map(),
             claim: async () => undefined,
             deleteClaim: noop,
             createClaim: async () => undefined,
@@ -95,7 +95,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             allPods: async () => [],
             unscheduledPods: async () => [],
             findOwner: async () => undefined,
-            allocatableOn: async () => ({}),
+            controllerOf: async () => undefined,
             balancedServices: () => Promise.resolve([]),
             runtimeHandlers: () => Promise.resolve(new Map()),
             hasMatch: async () => false,

@@ -61,11 +61,11 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
 }
 
 function list(cluster: SimCluster, target: ApiTarget, { query }: ApiRequest): ApiResponse {
-    const { resource, namespace } = target;
+    const { resource } = target;
     const snapshots = snapshotsByContinueToken.get(cluster) ?? new Map<string, ListSnapshot>();
     snapshotsByContinueToken.set(cluster, snapshots);
     const token = query.get("continue");
-    if (token === null && namespace === undefined && !query.has("fieldSelector")) {
+    if (token === null && !query.has("fieldSelector") && !query.has("labelSelector")) {
         // Start recording changes, because the client may watch the whole collection from the revision of this list.
         watchHistoryOf(cluster, resource);
         if (resource.plural === "nodes") nodeListCounts.set(cluster, (nodeListCounts.get(cluster) ?? 0) + 1);

@@ -128,7 +128,10 @@ export class ApiServers {
             this.world().events.add("api-write", `${request.method} ${request.path}`, { host: host.name, values });
         }
         if (request.query.has("watch")) {
-            const events = watchHistoryOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
+            const events = watchHistoryOf(cluster, target.resource).since(
+                Number(request.query.get("resourceVersion")),
+                target.namespace,
+            );
             return { status: 200, content: events.map((event) => `${this.toJson(event)}\n`).join("") };
         }
         if (target.resource === RESOURCES.secrets && target.name !== undefined) {

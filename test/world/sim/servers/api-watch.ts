@@ -39,13 +39,14 @@ export class WatchHistory {
     }
 
     /** Returns the events of a watch that starts after this revision, or an error event if the revision is too old. */
-    since(startRevision: number): object[] {
+    since(startRevision: number, namespace?: string): object[] {
         if (startRevision < this.oldestRevision) {
             const message = `too old resource version: ${startRevision} (${this.oldestRevision})`;
             return [{ type: "ERROR", object: new StatusError(410, "Expired", message).response.content }];
         }
         const events = this.entries
             .filter(({ revision }) => revision > startRevision)
+            .filter(({ object }) => namespace === undefined || object.metadata.namespace === namespace)
             .map(({ revision, change, object }) => ({
                 type: EVENT_TYPES[change],
                 object: { ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } },
