@@ -1,7 +1,9 @@
 /** Above 100 Nodes, the provider watches the Nodes and reads only some heartbeats. Its decisions must stay the same. */
 import assert from "node:assert/strict";
+import { addNeighbours } from "../../world/bench/removal-cases";
 import { isEviction, isReset, type Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
+import { CLOUDNATIVE_PG } from "../../world/sim/apps/custom-resources";
 import { takeNodeListings } from "../../world/sim/servers/api-objects";
 import { isRestart } from "../../world/support/upgrade";
 import { describeScenes } from "../../world/engine/describe-scenes";
@@ -70,6 +72,23 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
             await scene.up({ pools: { pool: "w1" } });
             assert.equal(scene.node("w2"), undefined);
             assert.ok(evictions() > 0);
+        },
+    },
+    {
+        title: "keeps a worker until an operator in a large namespace has replaced its pod",
+        start,
+        async play(scene) {
+            addNeighbours(scene, 210);
+            const options = { name: "db", namespace: "prod", on: ["w2", "w3"], volume: "network" } as const;
+            const db = scene.apps.add({ ...CLOUDNATIVE_PG, ...options });
+            db.isStuck = true;
+            const change = { pools: { pool: "w1 w2" }, all: { drain: { timeout: 20 } } };
+            assert.match(await scene.tryUp(change), /Cluster prod\/db has 1 of 2 Ready pods/);
+            assert.deepEqual(scene.erased, []);
+            db.isStuck = false;
+            await scene.wait(60);
+            await scene.up(change);
+            assert.deepEqual([scene.erased, db.serving], [["w3"], 2]);
         },
     },
     {

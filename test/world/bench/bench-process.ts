@@ -7,6 +7,7 @@ export interface ChildMethods {
     "load-time-process": typeof import("./load-time-process").methods;
     "provider-process": typeof import("./provider-process").methods;
     "pulumi-process": typeof import("./pulumi-process").methods;
+    "removal-process": typeof import("./removal-process").methods;
     "rollout-process": typeof import("./rollout-process").methods;
     "simulation-process": typeof import("./simulation-process").methods;
     "ssh2-process": typeof import("./ssh2-process").methods;

@@ -16,6 +16,7 @@ import { benchPoolPreview } from "./pool-preview";
 import { benchCheckAndDiff, benchLoadTime } from "./preview";
 import { benchRealHosts } from "./real-hosts";
 import { benchAdoption, benchRefresh, benchRefreshAgainst } from "./refresh-and-adopt";
+import { benchRemovals } from "./removal";
 import { benchReplacement } from "./replacement";
 import { benchRollouts } from "./rollout";
 import { benchSingleReplica } from "./single-replica";
@@ -44,6 +45,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
         ),
     adopt: (options) => atEachSize(options, [300], benchAdoption),
     rollout: (options) => benchRollouts(sizesOf(options, [30, 300])),
+    removal: ({ maxWorkers }) => benchRemovals(Math.min(maxWorkers, 100)),
     copy: benchCopyBinary,
     move: ({ runs, maxWorkers }) => benchMoveVolume(runs, maxWorkers === Infinity ? 1 : 1 / 32),
     dead: benchDeadController,
