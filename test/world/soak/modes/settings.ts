@@ -159,13 +159,16 @@ export const settingsMode: Mode = (options) =>
         );
     });
 
-/** Omits `sans`, which keeps a former external address. */
+/** Omits `sans`, which keeps a former external address, and the first controller's seal, which its next restart loads. */
 function snapshotOf(scene: Scene) {
     const withoutSans = (spec: object | null | undefined) => withField({ ...spec }, ["api", "sans"], undefined);
     return {
         drift: storedDrift(scene),
         files: configsOf(scene).map(({ spec }) => withoutSans(spec)),
-        running: controllersOf(scene).map(({ config }) => [withoutSans(config.raw.spec), config.args]),
+        running: controllersOf(scene).map(({ config }, index) => [
+            withoutSans(config.raw.spec),
+            config.args.filter((argument) => index > 0 || !argument.startsWith("--token-file=")),
+        ]),
         kubelets: [...scene.sim.cluster.kubelets].map(([name, { loadedSpec }]) => [
             loadedSpec?.workerProfiles,
             loadedSpec?.network?.nodeLocalLoadBalancing,
