@@ -12,6 +12,8 @@ export interface RetryScope {
     readonly mayCauseOutage: () => boolean;
     /** True if the operation can start over through another controller, which is faster than waiting for a lost one. */
     readonly canStartOver: () => boolean;
+    /** True for a refresh, which waits for controllers whose k0s may be starting. Others report or repair them at once. */
+    readonly awaitsStart?: boolean;
     /** The user's commands whose outcome is unknown, each with the error that hid it. */
     readonly interruptedCommands: Map<string, MkeError>;
 }

@@ -282,7 +282,7 @@ async function connectViaTargetIfAlone(
     ).catch((error: unknown) => {
         // The target belongs to no cluster, so the search continues without it.
         if (error instanceof NoEvidenceOfCluster) return undefined;
-        if (otherControllers.length === 0) throwIfOnlyControllerUnusable(host, error, deadline);
+        if (otherControllers.length === 0) throwIfOnlyControllerUnusable(host, error, facts, deadline);
         // `UnusableHelper` is a finding about the controller, such as a leaderless etcd. Any other error, such as
         // an SSH failure, aborts the search.
         if (!(error instanceof UnusableHelper)) throw error;
@@ -307,10 +307,15 @@ async function connectViaTargetIfAlone(
 }
 
 /** Throws a specific error if the only controller serves another cluster, or is reachable but cannot be queried. */
-function throwIfOnlyControllerUnusable(host: string, error: unknown, deadline: Deadline): void {
+function throwIfOnlyControllerUnusable(
+    host: string,
+    error: unknown,
+    facts: HostFacts | undefined,
+    deadline: Deadline,
+): void {
     if (error instanceof CandidateInOtherCluster) throw new OtherClusterError(host, error);
     // After a LoneControllerError, the caller may try to start k0s.
-    if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
+    if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error, facts);
 }
 
 /** True if SSH works, but the controller cannot be queried. An `AwayError` means that there is no SSH session. */

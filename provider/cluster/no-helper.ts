@@ -20,6 +20,7 @@ import {
     RefusedError,
     UNREACHABLE,
 } from "../basics/errors";
+import { currentRetryContext } from "../basics/retry-scope";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
@@ -52,14 +53,16 @@ const PIN_NEW_CA_ADVICE =
 export class LoneControllerError extends RefusedError {
     override readonly kind = "lone-controller";
 
-    constructor(host: string, cause: unknown) {
+    constructor(host: string, cause: unknown, facts?: HostFacts) {
         super({
             stage: FIND_HELPER_STAGE,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
             advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
             topic: "lone-controller",
-            isTransient: isServerError(cause),
+            isTransient:
+                isServerError(cause) ||
+                (awaitsStart() && toSkippedCandidate(host, cause, facts).condition === "running"),
             cause,
         });
     }
@@ -200,14 +203,24 @@ interface SearchContext {
  * True if the search is worth repeating. A controller that was down when the run began may have been down for days, so
  * that counts only if the run has seen it work.
  */
-function mayBeBriefOutage({ reachedHosts }: SearchContext, candidates: readonly SkippedCandidate[]): boolean {
+function mayBeBriefOutage({ target, reachedHosts }: SearchContext, candidates: readonly SkippedCandidate[]): boolean {
     const members = candidates.filter(({ hasNoCluster }) => !hasNoCluster);
     const isDown = ({ condition }: SkippedCandidate): boolean => condition !== undefined && condition !== "lost";
     const reached = members.filter(({ host }) => reachedHosts?.has(host) === true);
     if (reached.some((member) => member.hasServerError === true || isDown(member))) return true;
-    const running = members.filter(({ hasServerError }) => hasServerError === true);
-    // An election needs a majority.
-    return running.some(({ votersWithoutLeader = [] }) => running.length > votersWithoutLeader.length / 2);
+    // An election needs a majority. The target is never queried, and nothing is known of the voters that are not listed.
+    const running = members.filter(
+        ({ hasServerError, condition }) => hasServerError === true || condition === "running",
+    );
+    const hasMajority = ({ hasServerError, votersWithoutLeader = [] }: SkippedCandidate): boolean =>
+        hasServerError === true && running.length > Math.min(votersWithoutLeader.length, candidates.length) / 2;
+    // A target without a condition works, but cannot be its own helper.
+    const unusable = candidates.filter(({ host, condition }) => host !== target || condition !== undefined);
+    return running.some(hasMajority) || (awaitsStart() && running.length > unusable.length / 2);
+}
+
+function awaitsStart(): boolean {
+    return currentRetryContext()?.scope.awaitsStart === true;
 }
 
 /** True if a search for a helper has failed for a reason that may soon pass. A dead target does not count. */

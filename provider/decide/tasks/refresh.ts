@@ -48,6 +48,9 @@ export function decideDrift(facts: Facts): DriftDecision {
     const repair = withApiServerFault(decideRepair(facts), facts);
     if (repair !== undefined && facts.ghosts?.some(({ mayBeStarting }) => mayBeStarting) === true)
         return { ...repair, shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS };
+    // A controller's service is also inactive for a moment in a restart.
+    if (repair?.action === "start" && facts.inputs.role !== "worker")
+        return { ...repair, ...awaitUnlessDead(facts, "k0s is stopped, but ran a moment ago") };
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
     if (facts.hasHostKeyMismatch !== true) return decideUnreachable(facts);
@@ -62,17 +65,16 @@ function isSupplanted({ hasHostKeyMismatch, state, cluster }: Facts): boolean {
     return hasHostKeyMismatch === true && statusOf(state, cluster).livenessState === "dead";
 }
 
-/** A host whose node is not dead may only be rebooting. Every refresh would wait for a blocked one, so the wait is short. */
-function decideUnreachable({ state, cluster, loginRejected }: Facts): DriftDecision {
+function decideUnreachable(facts: Facts): DriftDecision {
     const decision = { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false } as const;
-    if (loginRejected === true || statusOf(state, cluster).livenessState === "dead") return decision;
-    const recheckSeconds = Math.ceil(RETRY_TIMING.window / 3000);
-    return {
-        ...decision,
-        shouldRecheck: true,
-        recheckSeconds,
-        briefOutage: "SSH does not respond, but the node may be alive",
-    };
+    if (facts.loginRejected === true) return decision;
+    return { ...decision, ...awaitUnlessDead(facts, "SSH does not respond, but the node may be alive") };
+}
+
+/** A node that is not dead may only be restarting. Every refresh would wait for a blocked host, so the wait is short. */
+function awaitUnlessDead({ state, cluster }: Facts, briefOutage: string): Partial<DriftDecision> {
+    if (statusOf(state, cluster).livenessState === "dead") return {};
+    return { shouldRecheck: true, recheckSeconds: Math.ceil(RETRY_TIMING.window / 3000), briefOutage };
 }
 
 /** Skips a controller whose other drift already explains the fault. An API server may have only just started. */

@@ -11,6 +11,7 @@ export interface RetriedNode extends TrackedNode {
     readonly progress: Progress;
     /** The cluster to which the operation has last connected. */
     reachedClusterId?: string;
+    readonly isRefresh?: boolean;
 }
 
 /** `action` is undefined for an operation that only reads. */
@@ -23,6 +24,7 @@ export function retryScopeOf(node: RetriedNode, action?: Action): RetryScope {
         // An update may break the cluster. Its checks must see that, and its rollback must not wait.
         mayCauseOutage: () => action === "update" && node.progress.hostChanged,
         canStartOver: () => !node.progress.hasStartedChanges || node.progress.isResumable === true,
+        awaitsStart: node.isRefresh === true,
         interruptedCommands: new Map(),
     };
 }
