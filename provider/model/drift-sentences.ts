@@ -79,6 +79,7 @@ export const WORDINGS: Readonly<Record<Exclude<DriftKind, "other">, Wordings>> =
     "unchecked-join": [
         "the cluster has not been checked for the controller on {subject}, whose join was interrupted before Pulumi stored it",
     ],
+    undeleted: ["{subject} awaits its deletion, which `pulumi up` completes unless the program keeps the node"],
 };
 
 /** Starts the output `state` if an update would rebuild the node. Reword it like `WORDINGS`. */

@@ -72,7 +72,7 @@ type ClusterFinding =
     | Finding<"foreign-ghost", GhostValue | "stack">
     | Finding<"ghost-removal", MemberValue>
     | Finding<"upgrade-abandoned", "newest">
-    | Finding<"api-unreachable" | "unchecked-join">
+    | Finding<"api-unreachable" | "unchecked-join" | "undeleted">
     | Finding<"api-unready", "checks">
     | Finding<"unstored-join", "role" | "host" | "resource">;
 

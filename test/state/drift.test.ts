@@ -55,6 +55,7 @@ const RELEASED: readonly (readonly [release: string, sentence: string, kind: Dri
         "unchecked-join",
     ],
     ["0.14.0", "on c1, /readyz is not ok: the API server fails etcd, log", "api-unready"],
+    ["0.16.0", "c1 awaits its deletion, which `pulumi up` completes unless the program keeps the node", "undeleted"],
 ];
 const SENTENCES = RELEASED.map(([, sentence]) => sentence);
 

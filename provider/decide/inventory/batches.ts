@@ -22,6 +22,14 @@ export function listBatches(stored: readonly StoredNode[]): Batch[] {
     return batches;
 }
 
+/** The nodes that an earlier run has replaced or dropped, but not deleted. A replaced node's own notes are outdated. */
+export function listUndeleted(stored: readonly StoredNode[]): StoredNode[] {
+    const isReplaced = ({ resource }: StoredNode): boolean => resource?.isPendingDelete === true;
+    const dropped = new Set(stored.flatMap((node) => (isReplaced(node) ? [] : listDropped(node, stored))));
+    // A kept node may have an older spelling of its owner in its outputs, but not in its inputs.
+    return stored.filter((node) => isReplaced(node) || dropped.has(String(node.resource?.inputs["owner"])));
+}
+
 /** The nodes that the carrier's batch has dropped, without those that the same run went on to declare in another batch. */
 function listDropped({ owner, departing = [] }: StoredNode, stored: readonly StoredNode[]): readonly string[] {
     if (departing.length === 0) return departing;

@@ -13,7 +13,7 @@ import type { Session } from "../reconcile/session";
 import { stackLog } from "../reconcile/stored-outputs";
 import { reportObstacles } from "./abandoned-joins";
 import { announceDroppedCreates } from "./dropped-creates";
-import { readUnstoredJoins } from "./unstored-joins";
+import { readUnstoredJoins, type UnstoredJoins } from "./unstored-joins";
 
 /** For `diff`. The first working node that Pulumi shows after the program has dropped a join gets its drift. */
 export async function claimAbandonedJoins(run: Run, olds: NodeOutputs, running: Running): Promise<Drift[]> {
@@ -43,14 +43,24 @@ export async function claimUncheckedJoins(run: Run, olds: NodeOutputs): Promise<
     return creates.map(({ host = "its host" }) => carriedDrift({ kind: "unchecked-join", subject: host }));
 }
 
-/** For a refresh, which does not see the program. Every refresh selects the same node, so that its result is stable. */
-export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: NodeOutputs): Promise<Drift[]> {
+/** For a refresh, which does not see the program: the node's pending deletion, and the joins that it reports. */
+export async function reportUnfinishedRun({ run, cluster, log }: Session, outs: NodeOutputs): Promise<Drift[]> {
     // `diff` refreshes nodes too, and knows which joins the program resumes.
     if (run.program.batchCount > 0) return [];
     const subject = { owner: outs.owner, clusterId: cluster.helperControllerFacts.clusterId };
     const reading = readUnstoredJoins(run, subject, cluster.kube, { mayRunBesideUpdate: true });
     const joins = await checkOrWarn(log, "for nodes that a killed run has left", reading);
-    if (joins === undefined || joins.all.length === 0) return [];
+    if (joins === undefined) return [];
+    const undeleted = joins.undeleted.has(outs.token)
+        ? [carriedDrift({ kind: "undeleted", subject: outs.nodeName })]
+        : [];
+    // An unfinished join keeps its stored drift, and fails the drift job anyway.
+    return [...(outs.status === "joining" ? [] : undeleted), ...reportUnstoredJoins(joins, outs)];
+}
+
+/** Every refresh selects the same node, so that its result is stable. */
+function reportUnstoredJoins(joins: UnstoredJoins, outs: NodeOutputs): Drift[] {
+    if (joins.all.length === 0) return [];
     for (const join of joins.all.filter((one) => one.obstacle !== undefined && joins.isFirst("warning", one))) {
         stackLog(outs.owner, join.nodeName).warn(formatMessage(refuseOverObstacle(join)));
     }

@@ -8,6 +8,7 @@ import {
     selectUndeclaredJoins,
     type UndeclaredJoins,
 } from "../../decide/inventory/abandoned-joins";
+import { listUndeleted } from "../../decide/inventory/batches";
 import { takeInventory } from "../../decide/inventory/inventory";
 import type { StoredNode, StoredNodes } from "../../decide/inventory/stored-nodes";
 import {
@@ -49,6 +50,8 @@ export class UnstoredJoins {
         readonly storedNodes: readonly StoredNode[],
         /** Those that this run has not removed. */
         public all: readonly UnstoredJoin[],
+        /** The tokens of the stored nodes that await their deletion. Empty while another update is running. */
+        readonly undeleted: ReadonlySet<string>,
     ) {}
 
     /** The result changes as the run sees more of the program. */
@@ -112,7 +115,9 @@ export function readUnstoredJoins(
         for (const voter of strays.filter((one) => joins?.some((join) => keyOf(join) === keyOf(one)) !== true))
             if (takeInventory(declaredOf(run), []).standingOfJoin(voter) !== "declared")
                 stackLog(owner, voter.nodeName).warn(describeStrayVoter(voter));
-        return new UnstoredJoins(run, clusterId, "nodes" in stored ? stored.nodes : [], joins ?? []);
+        const nodes = "nodes" in stored ? stored.nodes : [];
+        const undeleted = running === undefined ? [] : listUndeleted(nodes).flatMap(({ token }) => token ?? []);
+        return new UnstoredJoins(run, clusterId, nodes, joins ?? [], new Set(undeleted));
     };
     const joins = byCluster.get(clusterId) ?? read();
     if (!byCluster.has(clusterId)) joins.catch(() => byCluster.delete(clusterId));
@@ -128,10 +133,15 @@ async function readRunning(
 ): Promise<Running | undefined> {
     const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
     const locks = leases.flatMap(listLockTraces);
-    if (!mayHaveUnstoredJoins(locks, stored)) return { locks, nodes: [], etcdMembers: await kube.etcdMembers() };
-    if (watchedOwner !== false && (await isAnyHolderRunning(kube, selectRecentLocks(leases, watchedOwner, kube.now()))))
+    const mayHaveJoins = mayHaveUnstoredJoins(locks, stored);
+    const looksUnfinished = mayHaveJoins || ("nodes" in stored && listUndeleted(stored.nodes).length > 0);
+    if (
+        looksUnfinished &&
+        watchedOwner !== false &&
+        (await isAnyHolderRunning(kube, selectRecentLocks(leases, watchedOwner, kube.now())))
+    )
         return undefined;
-    return { locks, nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
+    return { locks, nodes: mayHaveJoins ? await kube.nodes() : [], etcdMembers: await kube.etcdMembers() };
 }
 
 /** What this run has already read, of any cluster. */

@@ -31,6 +31,7 @@ import type { DepartingNode } from "../../model/program/intent";
 import { parseLostHosts } from "../../model/recovery/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
 import { withJoinVersion } from "../../model/versions/upgrade";
+import { isFirstInRun } from "../../run/once";
 import { withCredentials } from "../../run/permissions";
 import { resourceKeyOf } from "../../run/program";
 import type { Run } from "../../run/run";
@@ -168,7 +169,7 @@ export async function openSession(
         probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
     const request: HelperRequest = {
         expectedCluster,
-        log,
+        log: node.isRefresh === true ? withoutRepeatedLines(run, log) : log,
         openHost: pinnedOpenerOf(run),
         unresponsiveHosts: run.unresponsiveHosts,
         dataDir: inputs.dataDir,
@@ -225,6 +226,11 @@ export async function openSession(
             cluster.close();
         },
     };
+}
+
+/** Every node of a refresh skips the same controllers. */
+function withoutRepeatedLines(run: Run, log: Log): Log {
+    return { ...log, line: (text, level) => log.line(text, isFirstInRun(run, "search", text) ? level : "debug") };
 }
 
 interface TargetProbes extends Pick<Session, "probe"> {

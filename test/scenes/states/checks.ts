@@ -15,9 +15,14 @@ export const UNLOADED_DRIFT =
     "not repaired by up: k0s may not have loaded spec.workerProfiles[default]; to restart it, change the node's `restartTriggers`";
 
 /** The recorded outputs after a refresh. Releases up to 0.12.0 did not store that starting a stopped k0s disrupts nothing. */
-export function afterRefresh({ stopped, hasUnloadedSetting }: StateScenario, recorded: RawObject): RawObject {
+export function afterRefresh(scene: StateScenario, recorded: RawObject, isDropStored = false): RawObject {
+    const { stopped, hasUnloadedSetting, droppedWorker } = scene;
     const isStopped = stopped.some((machine) => machine === recorded["nodeName"]);
     const outs = { ...(isStopped && { repairImpact: "none" }), ...inCurrentSchema(recorded) };
+    if (isDropStored && droppedWorker !== undefined && recorded["nodeName"] === droppedWorker) {
+        const state = `${droppedWorker} awaits its deletion, which \`pulumi up\` completes unless the program keeps the node`;
+        return { ...outs, status: "degraded", state, drift: [state], repairImpact: "none" };
+    }
     // The last controller to restart has loaded the setting.
     const isUnloaded = hasUnloadedSetting === true && recorded["nodeName"] !== "c3";
     return isUnloaded ? { ...outs, status: "degraded", state: UNLOADED_DRIFT, drift: [UNLOADED_DRIFT] } : outs;

@@ -60,7 +60,9 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
     const [stored, troubled] = [new Map(stack.state), troubledIn(scene)];
     assert.deepEqual(statuses(), Object.values(scene.status));
 
-    const expected = outputs().map(([name, outs]) => [name, afterRefresh(scene, outs)]);
+    // Releases up to 0.11.0 did not store which nodes a run had dropped.
+    const isDropStored = [...stored.values()].some(({ inputs }) => "__departing" in inputs);
+    const expected = outputs().map(([name, outs]) => [name, afterRefresh(scene, outs, isDropStored)]);
     assert.deepEqual(errorsOf(await stack.refresh()), []);
     assert.deepEqual(outputs(), expected, "a refresh finds what was recorded");
 

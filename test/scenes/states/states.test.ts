@@ -107,12 +107,13 @@ describe("the engine previews, refreshes and destroys a recorded state", functio
             if (scene.components === "plugin") await installPlugin(engine);
             await engine.importState(fit(sim, recording, decrypted(recording.state)));
             for (const stopped of scene.stopped) sim.getHost(stopped).stopService();
-            await check(engine, sim, scene);
+            await check(engine, sim, scene, JSON.stringify(recording.state).includes("__departing"));
         });
     }
 });
 
-async function check(engine: Engine, sim: Simulation, scene: StateScenario): Promise<void> {
+/** `isDropStored` is false for releases up to 0.11.0, which did not store which nodes a run had dropped. */
+async function check(engine: Engine, sim: Simulation, scene: StateScenario, isDropStored: boolean): Promise<void> {
     const machines = Object.keys(scene.status);
     const outputs = () => Promise.all(machines.map((machine) => engine.outputsOf(resourceOf(scene, machine))));
     const components = { lists: 2, records: 2, plugin: 3, none: 0 }[scene.components ?? "none"];
@@ -127,8 +128,10 @@ async function check(engine: Engine, sim: Simulation, scene: StateScenario): Pro
         assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), previewed, form);
     const expected = recorded.map((outs) => afterRefresh(scene, outs));
     const drifted = expected.filter(({ status }) => status !== "ready").length;
-    const same = others + machines.length - drifted + pendingDeletesOf(scene).length;
-    assert.deepEqual(await engine.refresh(), { same, ...(drifted > 0 && { update: drifted }) });
+    const unnoticed = scene.droppedWorker === undefined || isDropStored ? 0 : 1;
+    const same = others + machines.length - drifted + unnoticed;
+    const changed = drifted + pendingDeletesOf(scene).length - unnoticed;
+    assert.deepEqual(await engine.refresh(), { same, ...(changed > 0 && { update: changed }) });
     assert.deepEqual(await outputs(), expected);
 
     if (scene.components === "lists") {

@@ -87,7 +87,7 @@ describeScenes("the workloads of a drained node", __filename, [
         },
     },
     {
-        title: "return to their node after Ctrl-C, which leaves no drift",
+        title: "return to their node after Ctrl-C, which leaves no drift but the pending deletion",
         start,
         async play(scene) {
             scene.apps.add(WEB);
@@ -95,7 +95,7 @@ describeScenes("the workloads of a drained node", __filename, [
             assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /cancelled/);
             assert.deepEqual(scene.usable, ["c1", "w1", "w2"]);
             await scene.refresh();
-            assert.deepEqual(scene.stack.state.get("pool-n2")?.outs["drift"], []);
+            assert.match(String(scene.stack.state.get("pool-n2")?.outs["drift"]), /^w2 awaits its deletion, [^,]*$/);
         },
     },
     {
