@@ -69,7 +69,8 @@ export async function connectOrRequestRetry<T>(
         const clusterId = state.clusterId ?? inputs.cluster.id;
         const candidates = listHelperCandidates(node, clusterId);
         const leavingControllers = (): string[] => run.inFlight.listPartlyRemoved(candidates.map(({ host }) => host));
-        if (leavingControllers().length > 0)
+        // A controller's removal that is itself partly done would wait for itself.
+        if (leavingControllers().length > 0 && run.inFlight.listPartlyRemoved([inputs.host]).length === 0)
             return {
                 retryReason: "helpers-leaving",
                 error,

@@ -88,6 +88,17 @@ describeScenes("the summary of the cluster", __filename, [
         },
     },
     {
+        title: "does not call a cluster serving that has lost its quorum during the removal",
+        start: START,
+        async play(scene) {
+            scene.once(isCordon, () => ["c1", "c2"].forEach((name) => scene.sim.getHost(name).powerOff()));
+            await scene.tryUp({ cp: "c1 c2" });
+            assert.deepEqual(failures(scene), [
+                ["cluster: unknown, because the latest attempt to read it has failed", "still to leave: c3"],
+            ]);
+        },
+    },
+    {
         title: "tells a dead controller's removal from an erasure",
         start: START,
         async play(scene) {
