@@ -81,5 +81,8 @@ function listLeavingHosts(run: Run, clusterId: string | undefined): string[] {
         // A host that the program lists as another resource stays (safety.md 30).
         (node) => program.nodeIndex().match(nodeKindOf(node.role), node).otherResources.length === 0,
     );
-    return [...new Set([...run.clusterOf(clusterId).changes.departing, ...deleted.map(({ host }) => host)])];
+    // The state hides a secret `host`, so its node seemed to depart even if another resource lists it.
+    const declared = new Set(program.nodes().map(({ host }) => host));
+    const departing = [...run.clusterOf(clusterId).changes.departing].filter((host) => !declared.has(host));
+    return [...new Set([...departing, ...deleted.map(({ host }) => host)])];
 }

@@ -123,6 +123,15 @@ describeScenes("the summary of the cluster", __filename, [
         },
     },
     {
+        title: "does not list a secret host as still to leave if another resource takes it over",
+        start: SMALL,
+        async play(scene) {
+            scene.stack.secretInputs.push("host");
+            await scene.up({ cp: "c1 c2", pools: { pool: "w1 w2 renamed=w3" }, per: { w3: { adopt: "takeOver" } } });
+            assert.deepEqual(printed(scene)[0]?.slice(1), ["joined in this run: c2"]);
+        },
+    },
+    {
         title: "ends only one of the errors that Ctrl-C causes, and lists no part of a destroy as still to leave",
         start: SMALL,
         async play(scene) {
