@@ -25,9 +25,16 @@ export function listBatches(stored: readonly StoredNode[]): Batch[] {
 /** The nodes that an earlier run has replaced or dropped, but not deleted. A replaced node's own notes are outdated. */
 export function listUndeleted(stored: readonly StoredNode[]): StoredNode[] {
     const isReplaced = ({ resource }: StoredNode): boolean => resource?.isPendingDelete === true;
-    const dropped = new Set(stored.flatMap((node) => (isReplaced(node) ? [] : listDropped(node, stored))));
+    const notes = stored
+        .filter((node) => !isReplaced(node) && (node.departing ?? []).length > 0)
+        .map((node) => ({ owners: new Set(listDropped(node, stored)), tokens: new Set(node.departingTokens) }));
     // A kept node may have an older spelling of its owner in its outputs, but not in its inputs.
-    return stored.filter((node) => isReplaced(node) || dropped.has(String(node.resource?.inputs["owner"])));
+    const isDropped = ({ resource, token = "" }: StoredNode): boolean =>
+        notes.some(
+            ({ owners, tokens }) =>
+                owners.has(String(resource?.inputs["owner"])) && (tokens.size === 0 || tokens.has(token)),
+        );
+    return stored.filter((node) => isReplaced(node) || isDropped(node));
 }
 
 /** The nodes that the carrier's batch has dropped, without those that the same run went on to declare in another batch. */

@@ -1,5 +1,5 @@
 /** The nodes in a stack's state. */
-import { APART_INPUT, DEPARTING_INPUT, TOKEN_INPUT } from "../../model/program/hidden-inputs";
+import { APART_INPUT, DEPARTING_INPUT, DEPARTING_TOKENS_INPUT, TOKEN_INPUT } from "../../model/program/hidden-inputs";
 import type { NodeKind } from "../../model/inputs";
 import { MANIFEST_INPUT } from "../../model/program/manifest";
 import { asArray, asNonEmptyString, asString, type RawObject } from "../../model/raw-object";
@@ -21,6 +21,8 @@ export interface StoredNode {
     readonly manifest?: string | undefined;
     /** The owners of the nodes that this run had dropped. */
     readonly departing?: readonly string[];
+    /** Their tokens. Empty if that run could not read the state, or was of release 0.15.0 or older. */
+    readonly departingTokens?: readonly string[];
     /** The owners of the nodes whose `departing` wrongly lists nodes of `manifest`. */
     readonly apartFrom?: readonly string[];
     /** Undefined if the node is known only from a manifest. */
@@ -57,6 +59,7 @@ function toStoredNode(resource: StoredResource, values: RawObject): StoredNode |
         token: asString(values["token"]),
         manifest: asString(resource.inputs[MANIFEST_INPUT]),
         departing: asArray(resource.inputs[DEPARTING_INPUT]).map(String),
+        departingTokens: asArray(resource.inputs[DEPARTING_TOKENS_INPUT]).map(String),
         apartFrom: asArray(resource.inputs[APART_INPUT]).map(String),
         resource,
     };

@@ -20,6 +20,9 @@ export function pendingTokenOf(olds: RawObject, phase: unknown): RawObject {
 /** The owners of the stored nodes that the program had dropped. It links them to the manifest beside it. */
 export const DEPARTING_INPUT = "__departing";
 
+/** The tokens of those nodes. The note may outlive them, and must not apply to a new node of the same name. */
+export const DEPARTING_TOKENS_INPUT = "__departingTokens";
+
 /**
  * The owners of the nodes whose `DEPARTING_INPUT` is wrong about the manifest beside it: Pulumi had checked them before
  * this manifest arrived, as when a declaration moves behind an `await`.
@@ -31,6 +34,7 @@ export const HIDDEN_INPUTS: readonly string[] = [
     CASCADE_LIMIT_INPUT,
     TOKEN_INPUT,
     DEPARTING_INPUT,
+    DEPARTING_TOKENS_INPUT,
     APART_INPUT,
 ];
 

@@ -127,6 +127,17 @@ describeScenes("the drift job", __filename, [
         },
     },
     {
+        title: "passes after a targeted run has added a removed worker again, and fails once that one is dropped",
+        start: { ...START, cp: "c1" },
+        async play(scene) {
+            await scene.up({ pools: { pool: "w1" } });
+            await scene.up({}, { targets: ["w2"] });
+            await assertJobPasses(scene);
+            await scene.up({ pools: { pool: "w1" } }, { targets: ["w1"] });
+            await assertUndeleted(scene, ["w2"]);
+        },
+    },
+    {
         title: "reports no pending deletion while the update that deletes the node is running",
         start: START,
         async play(scene) {
