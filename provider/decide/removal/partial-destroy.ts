@@ -23,6 +23,8 @@ export interface CommandFacts {
     readonly isStrict: boolean;
 }
 
+const UNKNOWN_COMMAND = "the arguments of the Pulumi CLI cannot be read, and may include `--target`";
+
 /** Undefined if the whole cluster ends. */
 export function findPartialDestroy(
     { node, deletedNodes }: Pick<NodeDeleteContext, "node" | "deletedNodes">,
@@ -76,7 +78,11 @@ export function findPartialDestroy(
         return outsider && `Node ${outsider.name} is not in the state of this stack`;
     };
     const evidence = findReasonToStay();
-    if (evidence === undefined) return undefined;
+    if (evidence === undefined) {
+        if (command.name !== undefined) return undefined;
+        // Only `--target` or `--exclude` could keep the cluster, so nothing but a loss of data stops the run.
+        return { evidence: UNKNOWN_COMMAND, leavingNames: [...deletedNames], isTeardown: true };
+    }
 
     const mayHideNodes = unresolvedFlag !== undefined && (resources === undefined || command.name !== "destroy");
     const isKnown = command.name !== undefined && !mayHideNodes;

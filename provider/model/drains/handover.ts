@@ -42,7 +42,7 @@ export interface PartialDestroy {
     readonly evidence: string;
     /** The Nodes that the run is known to delete. */
     readonly leavingNames: readonly string[];
-    /** The node is a worker, and the run deletes all workers of its stack. */
+    /** The run deletes this worker and all others of its stack, or may delete every node. */
     readonly isTeardown: boolean;
     /** The other leaving workers, as far as the state shows them. */
     readonly otherWorkers: readonly LeavingWorker[];

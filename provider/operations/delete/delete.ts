@@ -127,7 +127,7 @@ function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: 
 function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover): unknown {
     if (partialDestroy === undefined || !isFailure(error) || error.details.topic !== "workloads") return error;
     return error.withAddedAdvice(
-        `The stored \`drain\` settings apply because the cluster stays: ${partialDestroy.evidence}.`,
+        `The stored \`drain\` settings apply because the cluster may stay: ${partialDestroy.evidence}.`,
     );
 }
 

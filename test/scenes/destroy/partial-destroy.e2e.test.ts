@@ -38,7 +38,7 @@ describeEngine(
             await engine.up(program(sim, ["w1", "w2"]));
             const db = sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
             const target = [await engine.urnOf("pool-w1")];
-            const refusal = /exists only on Node w1[^]*the cluster stays: `--target`/;
+            const refusal = /exists only on Node w1[^]*the cluster may stay: `--target`/;
             await assert.rejects(engine.destroy({ target }), refusal);
             await assert.rejects(engine.up(program(sim, ["w2"]), { target }), /exists only on Node w1/);
 

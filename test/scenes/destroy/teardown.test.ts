@@ -104,12 +104,28 @@ describeScenes("a destroy", __filename, [
         },
     },
     {
-        title: "says once that its arguments cannot be read, and ends the cluster",
+        title: "whose arguments cannot be read keeps a volume until the advised permission gives it up",
         start: WHOLE,
         async play(scene) {
             scene.apps.add(DB);
-            assert.equal(await scene.destroy({ hidesArguments: true, parallel: 1 }), "");
-            assert.equal(scene.warnings.match(/arguments of the Pulumi CLI cannot be read/g)?.length, 1);
+            const errors = await scene.destroy({ hidesArguments: true });
+            assert.match(errors, /exists only on Node w2[^]*arguments of the Pulumi CLI cannot be read/);
+            assert.ok(!scene.erased.includes("w2"));
+            const accepted = /PULUMI_MKE_ACCEPT_DEGRADED=(\S+)/.exec(errors)?.[1] ?? "";
+            const env = { PULUMI_MKE_ACCEPT_DEGRADED: accepted };
+            assert.equal(await scene.destroy({ hidesArguments: true, env }), "");
+            assert.deepEqual(scene.erased.toSorted(), ["c1", "w1", "w2"]);
+        },
+    },
+    {
+        title: "whose arguments cannot be read ends a cluster without local volumes",
+        start: { ...WHOLE, cp: "c1 c2 c3", role: "controller+worker" },
+        async play(scene) {
+            scene.apps.add({ name: "web", on: ["w1", "w2"], readiness: "probe", budget: { minAvailable: 1 } });
+            for (const name of ["c1", "c2"]) scene.apps.label(name, { "topology.kubernetes.io/zone": "a" });
+            scene.apps.add({ name: "queue", kind: "StatefulSet", on: ["c1"], volume: "zonal" });
+            assert.equal(await scene.destroy({ hidesArguments: true }), "");
+            assert.deepEqual(scene.erased.toSorted(), ["c1", "c2", "c3", "w1", "w2"]);
         },
     },
     {

@@ -86,6 +86,7 @@ const WAYS: Record<string, Way> = {
         start: { declare: clusterComponent },
         leave: (scene) => scene.destroy({ targets: ["prod-pool-n1"] }),
     },
+    "destroy --target with unknown arguments": { leave: (scene) => scene.destroy({ ...TARGET, hidesArguments: true }) },
     "destroy --target with unknown arguments, without onDestroy": {
         start: { plane: {} },
         leave: (scene) => scene.destroy({ ...TARGET, hidesArguments: true }),
@@ -131,7 +132,7 @@ const WAYS: Record<string, Way> = {
     "a destroy": { leave: (scene) => scene.destroy(), outcomes: GIVEN_UP },
     "a destroy with unknown arguments": {
         leave: (scene) => scene.destroy({ hidesArguments: true }),
-        outcomes: GIVEN_UP,
+        outcomes: REFUSED,
     },
     "a destroy of plain resources": {
         start: { declare: plainResources },

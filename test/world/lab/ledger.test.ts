@@ -103,7 +103,7 @@ function declareTests(lab: () => Lab): void {
     it("moves in a targeted destroy, which is refused while no other worker exists", async () => {
         const { engine } = lab();
         const target = [await engine.urnOf("pool-w3")];
-        await assert.rejects(engine.destroy({ target }), /data-ledger-0[^]*because the cluster stays/);
+        await assert.rejects(engine.destroy({ target }), /data-ledger-0[^]*because the cluster may stay/);
         await addWorker(w4);
         await engine.up(program([w3, w4]));
         await timed("the targeted destroy", () => engine.destroy({ target }));
