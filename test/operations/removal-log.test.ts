@@ -8,7 +8,7 @@ import { setLogLevel } from "../world/support/environment";
 describe("the log of a removal at the normal level", function () {
     this.timeout("2m");
     let world: TestCluster;
-    // Without the CLI's command line, a removal would warn that it cannot read `--target`.
+    // Without the CLI's command line, a removal cannot rule out a `--target`.
     beforeEach(() => void mock.method(engineArguments, "readEngineArguments", () => ["up"]));
     afterEach(() => {
         mock.restoreAll();
@@ -16,9 +16,13 @@ describe("the log of a removal at the normal level", function () {
     });
 
     const teardown = ["stopping k0s", "deleting the Node", "k0s recommends rebooting", "resetting"];
-    for (const [name, milestones] of [
-        ["w1", ["draining", ...teardown]],
-        ["c3", ["pre-operation backup", "draining", "leaving etcd", ...teardown, "post-operation backup"]],
+    for (const [name, milestones, summary] of [
+        ["w1", ["draining", ...teardown], []],
+        [
+            "c3",
+            ["pre-operation backup", "draining", "leaving etcd", ...teardown, "post-operation backup"],
+            ["c3: cluster,", "  erased in this run"],
+        ],
     ] as const) {
         it(`lists only the milestones (${name})`, async () => {
             world = await TestCluster.start(["c2", name]);
@@ -30,8 +34,8 @@ describe("the log of a removal at the normal level", function () {
             // Progress lines depend on the speed of the machine.
             const results = lines.filter((line) => line !== "" && !/ s so far/.test(line));
             assert.deepEqual(
-                results.map((line) => line.replace(/ (…|after|[\d.]+) .*/, "")),
-                [...milestones, "deleted"].map((text) => `${name}: ${text}`),
+                results.map((line) => line.replace(/ (…|after|[\d.]+) .*|: [\d.]+$/, "")),
+                [...[...milestones, "deleted"].map((text) => `${name}: ${text}`), ...summary],
             );
         });
     }
