@@ -279,7 +279,6 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a controller is started without its data",
-        seed: 143,
         patches: [replace("decide/repair/repair", /if \(unit === undefined \|\| .*\)/, "if (unit === undefined)")],
         focus: { ...NO_WORKERS, change: "nothing", faults: /loses etcd's data/ },
     },

@@ -1,8 +1,18 @@
 /** The invariants on what a command reports. They require each resource to have the name of its machine. */
 import { isDeepStrictEqual } from "node:util";
-import { isControllerName, isWorkerName, memberAt, nodeOf, runsKubelet, apiServerOf } from "../../engine/queries";
+import { serviceActionOf } from "../../engine/events";
+import {
+    dataDirOf,
+    isControllerName,
+    isWorkerName,
+    memberAt,
+    nodeOf,
+    runsKubelet,
+    apiServerOf,
+} from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
-import { RESOURCES, type Simulation } from "../../sim";
+import { RESOURCES, type SimHost, type Simulation } from "../../sim";
+import { databasePath } from "../../sim/k0s/pki-files";
 import type { Checker, Invariant } from "../checker";
 import { errorViolations } from "./errors";
 
@@ -99,10 +109,27 @@ export function leakedLocks({ cluster }: Simulation): string[] {
         .map(({ metadata }) => `the lock ${metadata.name} was not released`);
 }
 
-/** The provider never starts a second cluster with the first cluster's CA. */
+/**
+ * The provider never starts a second cluster with the first cluster's CA. Nor does it start a voter that had lost its etcd
+ * data before the command, because only the controller's seal would then prevent a second cluster.
+ */
 export function noSecondCluster(checker: Checker): Invariant {
     const { sim, faults } = checker;
+    const isVoterWithoutData = (host: SimHost): boolean => {
+        const member = memberAt(host, sim);
+        // etcd lists a member without a name until the member has started.
+        return member?.learner === false && member.name !== "" && !host.files.exists(databasePath(dataDirOf(host)));
+    };
+    let votersWithoutData: readonly SimHost[] = [];
     return {
+        beforeCommand() {
+            votersWithoutData = sim.hosts.filter(isVoterWithoutData);
+        },
+        onEvent(event) {
+            const host = votersWithoutData.find(({ name }) => name === event.host);
+            if (host !== undefined && ["start", "restart"].includes(serviceActionOf(event)))
+                checker.require(!isVoterWithoutData(host), `${host.name} was started without its etcd data`);
+        },
         afterCommand() {
             const sameCa = sim.world.clusters.filter(({ pki }) => pki === sim.cluster.pki);
             for (const cluster of sameCa) {
