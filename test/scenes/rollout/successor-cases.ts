@@ -33,7 +33,7 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
                     const errors = await fleet.tryUp(program);
                     assert.match(errors, damage.error);
                     const isCutOff = what === "no traffic reaches";
-                    assert.equal(/cut off.*\n.*\n.*source\/destination check/.test(errors), isCutOff);
+                    assert.equal(/cut off.*\n.*source\/destination check/.test(errors), isCutOff);
                     assert.match(await fleet.tryUp(program), damage.error);
                     const cordoned = isCutOff ? ["Node w2 is NotReady or cordoned"] : [];
                     assert.deepEqual(differences(sim, ["c1", "w1", "w2"]), cordoned);
