@@ -165,9 +165,11 @@ async function checkConflicts(
     const allStaleLeases = new Set(leases.filter((lease) => observer.isStale(lease) && !isHeldByThisProcess(lease)));
     const conflictingLeases = leases.filter((lease) => lease.holder !== holder && conflictsWithLease(kind, lease));
     // After a revert, this stack may never ask for the slots of its killed run again, and other stacks may not take them.
-    for (const lease of isFinal && !isSemaphoreSlot(kind) ? allStaleLeases : [])
-        if (isSlotLease(lease) && !isFree(lease) && observer.mayTakeOver(lease))
-            await fenceStaleHolder(kube(), lease, log);
+    for (const lease of isFinal && !isSemaphoreSlot(kind) ? leases.filter(isSlotLease) : []) {
+        // A free slot records nothing, and would otherwise outlive its node.
+        if (isFree(lease)) await kube().deleteLease(LOCK_NAMESPACE, lease.name, lease.resourceVersion);
+        else if (allStaleLeases.has(lease) && observer.mayTakeOver(lease)) await fenceStaleHolder(kube(), lease, log);
+    }
     const blockingLeases: LeaseObject[] = [];
     for (const lease of conflictingLeases) {
         const mayTakeOver = allStaleLeases.has(lease) && observer.mayTakeOver(lease);

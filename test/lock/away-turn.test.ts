@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
+import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../provider/lock/leases";
 import { anotherProcess, isHeld, LockScene } from "./scene";
 
 describe("turns to disrupt a pool's nodes", () => {
@@ -109,6 +110,22 @@ describe("turns to disrupt a pool's nodes", () => {
             assert.equal(isHeld(ours), true);
             await ours.finish();
         }
+    });
+
+    it("are deleted by a later operation once they are abandoned and freed", async () => {
+        const killed = "org/project/stack/w1/0a0a";
+        scene.leases.put({ name: "pulumi-mke-node-w1", holder: killed });
+        const holders = { w1: killed, w2: "", w3: "org/project/other/w3/0b0b" };
+        for (const [node, holder] of Object.entries(holders))
+            scene.leases.put({ name: `pulumi-mke-away-${node}`, holder });
+        await scene.start(scene.away("w4", 1), anotherProcess());
+        const ours = await scene.start(scene.node("w1"));
+        await scene.clock.advance(66_000);
+        assert.equal(isHeld(ours), true);
+        await ours.finish();
+        await (await scene.start(scene.node("w2"))).finish();
+        const names = (await scene.leases.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).map(({ name }) => name);
+        assert.deepEqual(names.sort(), ["pulumi-mke-away-w3", "pulumi-mke-away-w4"]);
     });
 
     it("go to only one of two processes that request them simultaneously", async () => {
