@@ -87,7 +87,7 @@ describe("an operation", () => {
         );
     });
 
-    it("names the ways out if a vanished worker of another stack defers its upgrade @long", async () => {
+    it("names the ways out if a vanished worker of another stack blocks its upgrade @long", async () => {
         world = await TestCluster.start(["w1"], { speed: 100 });
         const { sim } = world;
         sim.addHost("w2", { address: sim.getHost("w1").address.replace(/31$/, "32") });
@@ -99,8 +99,10 @@ describe("an operation", () => {
         sim.cluster.store.update(RESOURCES.nodes, "w2", ({ metadata }) => (metadata.annotations = annotations));
         sim.getHost("w2").powerOff();
         await sim.runFor(200);
-        const log = await captureLog(() => world.update("w1", w1.id, w1.outs, upgrade));
-        assert.match(log.join("\n"), /upgrade deferred: [^]*maxNotReadyWorkers[^]*kubectl delete node w2/);
+        await assert.rejects(
+            world.update("w1", w1.id, w1.outs, upgrade),
+            /the update of w1 is blocked: Node w2 is NotReady[^]*maxNotReadyWorkers[^]*kubectl delete node w2/,
+        );
     }).timeout("2m");
 });
 
