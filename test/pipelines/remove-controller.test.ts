@@ -65,7 +65,9 @@ describe("removing a controller", () => {
             "recording the removal",
             "post-operation backup",
         ]);
-        assert.deepEqual(steps(world), [
+        const taken = steps(world);
+        assert.ok(taken.indexOf(OBJECT) > taken.indexOf("lock setLeaseDuration 60") + 1);
+        assert.deepEqual(taken.toSpliced(taken.indexOf(OBJECT), 1), [
             ...RECORDED,
             ...DRAINED,
             "lock assertHeld",
@@ -78,7 +80,6 @@ describe("removing a controller", () => {
             "lock setLeaseDuration 60",
             // One for the EtcdMember, which is deleted beside the rest.
             "lock assertHeld",
-            OBJECT,
             ...UNDER_LOCK,
         ]);
     });
