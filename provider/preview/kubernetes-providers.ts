@@ -84,7 +84,7 @@ function providerError(host: string | undefined, urns: readonly string[], reason
         `    ${IDENTIFIER_LINE}`,
         "Store it in a run of its own, then repeat this run:",
         `    pulumi up ${urns.map((urn) => `--target ${shellQuoteIfNeeded(urn)}`).join(" ")}`,
-        "If a run has already replaced a machine, also target that machine's node, or Pulumi may delete the old machine too early.",
+        "If a run has already replaced a machine, also target that machine's node.",
     ];
     return new RefusedError({
         stage: "planning the change",

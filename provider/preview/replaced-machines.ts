@@ -2,13 +2,17 @@
  * Pulumi removes a node ahead of its machine only if the node's stored `host` or `triggers` comes from that machine. With
  * a literal `host` and `dependsOn`, a new image would terminate every machine while it is a member (safety.md 32).
  */
+import { shellQuoteIfNeeded } from "../basics/shell";
 import { ownsAddress } from "../decide/inventory/machine-resource";
 import { haveCommonAddress } from "../model/addresses";
 import { needsRebuild } from "../model/drift";
+import { isNodeUrn } from "../model/program/owner";
 import { previewsLive } from "../model/program/preview-mode";
+import { nameOfUrn, willCheck } from "../model/program/selection";
 import type { StoredResource } from "../model/program/stack-state";
-import { asKnownString, type RawObject } from "../model/raw-object";
+import { asKnownString, asString, type RawObject } from "../model/raw-object";
 import { notReplacedError } from "../model/refusals";
+import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { readStoredResources } from "../operations/reconcile/stored-outputs";
 import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
@@ -30,7 +34,7 @@ export async function requireRemovalBeforeMachine(run: Run, node: NodeInPreview)
     );
     const storedNode = existing.find(({ outputs }) => outputs["token"] === old.token);
     if (storedNode === undefined) return;
-    const addresses = [old.host, old.privateAddress, old.peerAddress].flatMap((address) => address?.split(",") ?? []);
+    const addresses = addressesOf({ ...old });
     const machine = existing
         .filter(
             ({ urn, isComponent, retainOnDelete }) =>
@@ -38,7 +42,7 @@ export async function requireRemovalBeforeMachine(run: Run, node: NodeInPreview)
         )
         .find((resource) => ownsAddress(resource, addresses) && !leavesFirst(node, storedNode, resource));
     if (machine === undefined || (await isDown(run, node))) return;
-    const name = JSON.stringify(machine.urn.split("::").slice(3).join("::"));
+    const name = JSON.stringify(nameOfUrn(machine.urn));
     throw notReplacedError(old.host, `its machine ${name} would be replaced while the node is still in the cluster`, [
         "Revert the machine's change, add the machine's ID to the node's `triggers`, and run `pulumi up`. Then change the machine.",
         inputsFromOutputs(old).triggers.length === 0
@@ -70,4 +74,70 @@ async function isDown(run: Run, { old, news }: NodeInPreview): Promise<boolean> 
         require("../operations/delete/check-successor") as typeof import("../operations/delete/check-successor");
     const { newNode } = require("../operations/reconcile/session") as typeof import("../operations/reconcile/session");
     return !(await mayBeInService(newNode(run, run.removalInputs(old), old)));
+}
+
+/**
+ * Pulumi deletes a machine after its node only if the state lists the machine first. If a replacement fails, a run that
+ * skips the node, as with `--target`, moves the node ahead of its old machine. Both are then deleted at the same time.
+ *
+ * `isDeletedLast`: this run replaces the node, and deletes the old one at its end.
+ */
+export async function requireOrderedDeletes(
+    run: Run,
+    old: NodeOutputs,
+    news: RawObject,
+    isDeletedLast: boolean,
+): Promise<void> {
+    const resources = (await readStoredResources(run, old.owner)) ?? [];
+    const nodeUrn = resources.find(({ outputs }) => outputs["token"] === old.token)?.urn;
+    const departing = resources.filter(
+        ({ urn, isPendingDelete }) => urn === nodeUrn && (isPendingDelete || isDeletedLast),
+    );
+    for (const node of departing) {
+        const machine = findMachinesAfter(node, resources).find(
+            ({ urn }) => willCheck(readPulumiCommand(), urn) !== false && !isReplacedAgain(urn, node, news, resources),
+        );
+        if (machine === undefined) continue;
+        const urns = resources.flatMap((each) => findMachinesAfter(each, resources)).map(({ urn }) => urn);
+        const name = JSON.stringify(nameOfUrn(machine.urn));
+        throw notReplacedError(
+            asString(node.outputs["host"]) ?? old.host,
+            `Pulumi would delete its old machine ${name} without waiting for the node to leave the cluster`,
+            [
+                "A run has skipped the node in the middle of a replacement. Replace the nodes first, then repeat this run:",
+                `    pulumi up ${[...new Set(urns)].map((urn) => `--exclude ${shellQuoteIfNeeded(urn)}`).join(" ")}`,
+            ],
+        );
+    }
+}
+
+/** The node's machines that await their deletion, and follow it in the state. */
+function findMachinesAfter(node: StoredResource, resources: readonly StoredResource[]): StoredResource[] {
+    if (!isNodeUrn(node.urn) || node.isPendingReplacement) return [];
+    return resources
+        .slice(resources.indexOf(node) + 1)
+        .filter(
+            ({ urn, isPendingDelete, retainOnDelete }) =>
+                isPendingDelete && !retainOnDelete && node.dependencies.includes(urn),
+        )
+        .filter((machine) => ownsAddress(machine, addressesOf(node.outputs)));
+}
+
+/**
+ * True if the machine's successor is deleted too, as in a revert. That one precedes the node in the state, so Pulumi
+ * deletes both machines after the node. The state may be from before or after its replacement.
+ */
+function isReplacedAgain(
+    urn: string,
+    node: StoredResource,
+    news: RawObject,
+    resources: readonly StoredResource[],
+): boolean {
+    const successors = resources.slice(0, resources.indexOf(node)).filter((resource) => resource.urn === urn);
+    const newHost = asKnownString(news["host"]);
+    return newHost === undefined || successors.some((one) => one.isPendingDelete || !ownsAddress(one, [newHost]));
+}
+
+function addressesOf({ host, privateAddress, peerAddress }: RawObject): string[] {
+    return [host, privateAddress, peerAddress].flatMap((address) => asString(address)?.split(",") ?? []);
 }

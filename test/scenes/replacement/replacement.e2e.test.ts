@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { it } from "mocha";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES, type SimHost } from "../../world/sim";
+import { killProcess } from "../../world/support/engine-processes";
 import { Cloud, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, watchVoters } from "../e2e/scene";
+import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "../e2e/scene";
 
 const BALANCER = "10.77.9.9";
 const THROUGH_BALANCER = { spec: { api: { externalAddress: BALANCER } } };
@@ -64,6 +66,77 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
         await engine.up(program(scene, cloud, "new", { allowStrandedWorkers: true }));
         assert.equal(sim.members().length, 3);
         assert.equal(cloud.ended.length, 3);
+    });
+
+    describe("after a failed join, and a targeted run that skips the nodes", () => {
+        const REFUSAL = /Pulumi would delete its old machine "machine-\w+" without waiting for the node/;
+        const FAILING = { hooks: { beforeAdd: ["exit 1"] } };
+
+        /** The new machines exist. The old ones await their deletion, and are the only members. */
+        const halfReplaced = async (): Promise<{ scene: EndToEndScene; before: string[] }> => {
+            const scene = await start(["w1"], { config: THROUGH_BALANCER, flapNewNodes: false });
+            await startInCloud(scene, balanceAll);
+            balanceAll(scene);
+            await scene.engine.up(program(scene, cloud, "old"));
+            const before = scene.sim.memberNames();
+            await assert.rejects(scene.engine.up(program(scene, cloud, "new", FAILING)), /beforeAdd/);
+            await scene.engine.up(program(scene, cloud, "new"), { target: ["**::w1"] });
+            assert.deepEqual([scene.sim.memberNames(), cloud.ended], [before, []]);
+            return { scene, before };
+        };
+
+        const advisedExclusions = ({ engine }: EndToEndScene): string[] => {
+            const [advice = ""] = /pulumi up --exclude .*/.exec(engine.output.join("")) ?? [];
+            return [...advice.matchAll(/--exclude '?([^\s']+)/g)].map(([, urn = ""]) => urn);
+        };
+
+        const assertReplaced = ({ sim }: EndToEndScene, before: string[], machines: number): void => {
+            assert.equal(sim.memberNames().filter((name) => !before.includes(name)).length, 3);
+            assert.equal(sim.members().length, 3);
+            assert.equal(cloud.ended.length, machines);
+            assert.deepEqual(
+                cloud.ended.flatMap(({ left }) => left),
+                [],
+            );
+        };
+
+        it("keeps the old machines until their nodes have left, if its advice is followed", async () => {
+            const { scene, before } = await halfReplaced();
+            const { sim, engine } = scene;
+            const since = sim.events.length;
+            await assert.rejects(engine.up(program(scene, cloud, "new")), REFUSAL);
+            await assert.rejects(engine.preview(program(scene, cloud, "new")), REFUSAL);
+            assert.deepEqual([writesIn(sim, since), cloud.ended], [[], []]);
+            await engine.up(program(scene, cloud, "new"), { exclude: advisedExclusions(scene) });
+            await engine.up(program(scene, cloud, "new"));
+            assertReplaced(scene, before, 3);
+        });
+
+        it("still keeps them if the advised run is killed before the old nodes have left @long", async () => {
+            const { scene, before } = await halfReplaced();
+            const { sim, engine } = scene;
+            await assert.rejects(engine.preview(program(scene, cloud, "new")), REFUSAL);
+            const exclude = advisedExclusions(scene);
+            engine.output.length = 0;
+            const run = engine.up(program(scene, cloud, "new"), { exclude });
+            const joins = () => new Set(engine.output.join("").match(/Node \w+ created replacement/g)).size;
+            while (joins() < 3) await Promise.race([run, sleep(10)]);
+            engine.processes().forEach(killProcess);
+            await assert.rejects(run);
+            await engine.cancel();
+            assert.ok(sim.members().length > 3);
+            await assert.rejects(engine.up(program(scene, cloud, "new")), REFUSAL);
+            await engine.up(program(scene, cloud, "new"), { exclude });
+            await engine.up(program(scene, cloud, "new"));
+            assertReplaced(scene, before, 3);
+        });
+
+        it("lets one up revert the image @long", async () => {
+            const { scene, before } = await halfReplaced();
+            await scene.engine.preview(program(scene, cloud, "old"));
+            await scene.engine.up(program(scene, cloud, "old"));
+            assertReplaced(scene, before, 6);
+        });
     });
 });
 
