@@ -1,7 +1,7 @@
 /** A host adapter whose connections are opened directly from the test process, without SSH. */
 import { once } from "node:events";
-import { connect } from "node:net";
-import type { Duplex } from "node:stream";
+import { connect, type Socket } from "node:net";
+import { Duplex } from "node:stream";
 import type { Host } from "../../../provider/adapters/host";
 import type { HostFacts } from "../../../provider/model/host";
 
@@ -30,7 +30,7 @@ export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }
         connect: async (host: string, port: number): Promise<Duplex> => {
             const socket = connect(route?.(host, port) ?? { host, port });
             await once(socket, "connect");
-            return socket;
+            return asChannel(socket);
         },
     };
     const host: Host = new Proxy(implemented as unknown as Host, {
@@ -41,4 +41,25 @@ export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }
         },
     });
     return host;
+}
+
+/**
+ * Hides the socket behind a plain stream, as an SSH channel does. Node.js 26 fails an HTTP request whose TCP socket has
+ * unread data, and on the loopback interface the server's TLS handshake can arrive that early.
+ */
+function asChannel(socket: Socket): Duplex {
+    const channel = new Duplex({
+        allowHalfOpen: false,
+        read: () => socket.resume(),
+        write: (chunk: Buffer, _encoding, done) => socket.write(chunk, done),
+        final: (done) => socket.end(() => done()),
+        destroy(error, done) {
+            socket.destroy();
+            done(error);
+        },
+    });
+    socket.on("data", (chunk) => channel.push(chunk) || socket.pause());
+    socket.on("end", () => channel.push(null));
+    socket.on("error", (error) => channel.destroy(error));
+    return channel;
 }
