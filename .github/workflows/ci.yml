@@ -21,9 +21,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: "${{ inputs.node || 20 }}", cache: npm }
+        with: { node-version: "${{ inputs.node || 26 }}", cache: npm }
       - uses: actions/setup-go@v5
-        with: { go-version: stable, cache: false }
+        with: { go-version: "1.27", cache: false }
       - uses: actions/cache@v4
         with:
           path: |

@@ -18,9 +18,9 @@ jobs:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - uses: actions/setup-node@v4
-        with: { node-version: 22, cache: npm }
+        with: { node-version: 26, cache: npm }
       - uses: actions/setup-go@v5
-        with: { go-version: stable, cache: false }
+        with: { go-version: "1.27", cache: false }
       - name: Install the lab's tools
         run: |
           sudo apt-get update

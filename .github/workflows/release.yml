@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 20, cache: npm, registry-url: "https://registry.npmjs.org" }
+        with: { node-version: 26, cache: npm, registry-url: "https://registry.npmjs.org" }
       - run: node build/release-notes.mjs "$GITHUB_REF_NAME" > "$RUNNER_TEMP/notes.md"
       - run: npm ci
       - run: npm publish

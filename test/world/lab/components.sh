@@ -53,7 +53,7 @@ build() {
 if [ ${#etcd[@]} -gt 0 ]; then
   mkdir -p "$W/etcd/cmd/etcd"
   cd "$W/etcd"
-  printf 'module lab\n\ngo 1.26.0\n' > go.mod
+  printf 'module lab\n\ngo 1.27.0\n' > go.mod
   printf 'package main\n\nimport (\n\t"os"\n\n\t"go.etcd.io/etcd/server/v3/etcdmain"\n)\n\nfunc main() { etcdmain.Main(os.Args) }\n' > cmd/etcd/main.go
   printf '//go:build tools\n\npackage lab\n\nimport _ "go.etcd.io/etcd/etcdctl/v3"\n' > tools.go
   quiet go get "go.etcd.io/etcd/server/v3@v$ETCD" "go.etcd.io/etcd/etcdctl/v3@v$ETCD"
@@ -71,7 +71,7 @@ if [ ${#kube[@]} -gt 0 ]; then
   cd "$W/k8s"
   src=$(go mod download -json "k8s.io/kubernetes@v$K8S" | sed -n 's/.*"Dir": "\(.*\)".*/\1/p')
   {
-    printf 'module lab\n\ngo 1.26.0\n\nrequire k8s.io/kubernetes v%s\n\nreplace (\n' "$K8S"
+    printf 'module lab\n\ngo 1.27.0\n\nrequire k8s.io/kubernetes v%s\n\nreplace (\n' "$K8S"
     sed -n 's/^\t\(k8s.io\/[a-z-]*\) => .*/\1/p' "$src/go.mod" | while read -r m; do printf '\t%s => %s v0.%s\n' "$m" "$m" "${K8S#1.}"; done
     echo ')'
   } > go.mod
@@ -92,7 +92,7 @@ if [ ${#konnectivity[@]} -gt 0 ]; then
   mkdir -p "$W/konnectivity"
   cd "$W/konnectivity"
   module=sigs.k8s.io/apiserver-network-proxy
-  printf 'module lab\n\ngo 1.26.0\n\nrequire %s v%s\n\nreplace %s => %s v%s\n' \
+  printf 'module lab\n\ngo 1.27.0\n\nrequire %s v%s\n\nreplace %s => %s v%s\n' \
     "$module" "$KONNECTIVITY" "$module/konnectivity-client" "$module/konnectivity-client" "$KONNECTIVITY" > go.mod
   for n in "${konnectivity[@]}"; do build "$module/cmd/$n" "konnectivity-$n" -mod=mod -ldflags '-s -w'; done
 fi
@@ -101,7 +101,7 @@ if [ -n "$containerd" ]; then
   mkdir -p "$W/containerd"
   cd "$W/containerd"
   module=github.com/containerd/containerd/v2
-  printf 'module lab\n\ngo 1.26.0\n\nrequire %s v%s\n' "$module" "$CONTAINERD" > go.mod
+  printf 'module lab\n\ngo 1.27.0\n\nrequire %s v%s\n' "$module" "$CONTAINERD" > go.mod
   flags=(-mod=mod -ldflags "-s -w -X $module/version.Version=$CONTAINERD")
   # The shim comes first, because a later run skips both binaries if containerd exists.
   build "$module/cmd/containerd-shim-runc-v2" containerd-shim-runc-v2 -tags urfave_cli_no_docs,no_grpc "${flags[@]}"

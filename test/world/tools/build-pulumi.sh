@@ -35,7 +35,7 @@ else
   cat > go.mod <<EOF
 module build-pulumi
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/pulumi/pulumi/pkg/v3 v$VERSION

@@ -43,7 +43,7 @@ jobs:
       - run: echo "PULUMI_HOME=$RUNNER_TEMP/pulumi" >>"$GITHUB_ENV"
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 22, cache: npm }
+        with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }
       - run: npm ci
@@ -68,7 +68,7 @@ jobs:
         # The newest commit, also when an old run is repeated: its program would erase the nodes added since.
         with: { ref: main }
       - uses: actions/setup-node@v4
-        with: { node-version: 22, cache: npm }
+        with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }
       - run: npm ci
