@@ -46,7 +46,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
         [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
-        ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
+        ['npm install "git+$REPO" @pulumi/pulumi typescript@6', INSTALLED],
         ["npm ci && npm run demo", ci("npm run demo")],
         ["npm test", ci("tests npm test")],
         ["npm run test:fast", ci("one npm run test:fast")],
@@ -75,7 +75,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ],
     "docs/getting-started.md": [
         ['npm pack "git+$REPO"', INSTALLED],
-        ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
+        ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@6", INSTALLED],
         ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
         ["npx --no-install pulumi-mke convert hosts.yaml > index.ts", FROM_EMPTY_FOLDER],
         ["pulumi stack init prod", FROM_EMPTY_FOLDER],

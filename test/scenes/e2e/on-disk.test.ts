@@ -16,7 +16,7 @@ runtime: nodejs
 
 /** As `pulumi new typescript` writes it. */
 const TYPESCRIPT = {
-    compilerOptions: { strict: true, target: "es2020", module: "commonjs", moduleResolution: "node", types: ["node"] },
+    compilerOptions: { strict: true, target: "es2020", module: "node16", types: ["node"] },
     files: ["index.ts"],
 };
 
@@ -74,7 +74,7 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
         const write = (name: string, text: string): void => writeFileSync(join(folder, name), text, { mode: 0o600 });
         symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
         write("Pulumi.yaml", PROJECT);
-        write("package.json", JSON.stringify({ main: "index.ts", devDependencies: { typescript: "5" } }));
+        write("package.json", JSON.stringify({ main: "index.ts", devDependencies: { typescript: "6" } }));
         write("tsconfig.json", JSON.stringify(TYPESCRIPT));
         write("key", sim.privateKey);
         assert.equal(await pulumi("config set --secret privateKey < key"), 0, said.at(-1));

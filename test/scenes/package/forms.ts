@@ -11,7 +11,7 @@ export const DIMENSIONS = {
         "JavaScript, ES modules",
     ],
     /** Major versions of Node.js. */
-    node: ["20", "22", "24"],
+    node: ["20", "22", "24", "26"],
     /** Of the SDK, the oldest and the newest that the package may be used with. */
     sdk: ["oldest", "newest"],
 } as const;
@@ -38,8 +38,8 @@ export const FORMS: readonly Form[] = DIMENSIONS.installer
         DIMENSIONS.language.map((language, j): Form => ({
             installer,
             language,
-            node: DIMENSIONS.node[((i + j) % 3) as 0 | 1 | 2],
-            sdk: DIMENSIONS.sdk[((i + j) % 2) as 0 | 1],
+            node: DIMENSIONS.node[((i + j) % 4) as 0 | 1 | 2 | 3],
+            sdk: DIMENSIONS.sdk[((i + Math.floor(j / 2)) % 2) as 0 | 1],
         })),
     )
     .sort((a, b) => a.installer.localeCompare(b.installer) || a.sdk.localeCompare(b.sdk));

@@ -6,24 +6,19 @@ import type { Toolbox } from "./toolbox";
 
 const SOURCES = join(root, "test", "scenes", "package", "project");
 
-/** What `pulumi new typescript` writes; ts-node takes it, and checks the types with it. */
-const TYPESCRIPT_CONFIG = {
-    compilerOptions: {
-        strict: true,
-        target: "es2020",
-        module: "commonjs",
-        moduleResolution: "node",
-        types: ["node"],
-        skipLibCheck: true,
-    },
+/** An older project goes with the oldest SDK. TypeScript 6 rejects its `moduleResolution`, which ignores `exports`. */
+const TYPESCRIPT: Readonly<Record<Sdk, { readonly version: string; readonly options: object }>> = {
+    oldest: { version: "5", options: { target: "es2020", module: "commonjs", moduleResolution: "node" } },
+    newest: { version: "6", options: { target: "es2022", module: "node16" } },
 };
 
 /** A project directory with the package in it, and the programs in every language. Answers the directory. */
 export async function makeProject(toolbox: Toolbox, installer: Installer, sdk: Sdk): Promise<string> {
     const folder = join(toolbox.folder, "projects", `${installer.replace(" ", "-")}-${sdk}`);
-    await writePrograms(folder);
+    await writePrograms(folder, sdk);
+    const tools = { typescript: TYPESCRIPT[sdk].version, "@types/node": "26", "ts-node": "10", tsx: "4" };
     const own = installer === "npm link" ? {} : { "pulumi-mke": `file:${toolbox.tarball}` };
-    const dependencies = { "@pulumi/pulumi": await sdkVersion(toolbox, sdk), ...(await languageTools()), ...own };
+    const dependencies = { "@pulumi/pulumi": await sdkVersion(toolbox, sdk), ...tools, ...own };
     await writeFile(join(folder, "package.json"), JSON.stringify({ name: "user", private: true, dependencies }));
     await INSTALL[installer](toolbox, folder);
     return folder;
@@ -58,7 +53,7 @@ function npmInstall(toolbox: Toolbox, folder: string): Promise<string> {
     return toolbox.npm(folder, "install", "--ignore-scripts", "--prefer-offline");
 }
 
-export async function writePrograms(folder: string): Promise<void> {
+export async function writePrograms(folder: string, sdk: Sdk = "newest"): Promise<void> {
     for (const [name, type, javascript] of [
         ["commonjs", "commonjs", "program.cjs"],
         ["modules", "module", "program.mjs"],
@@ -68,12 +63,12 @@ export async function writePrograms(folder: string): Promise<void> {
         for (const file of ["program.ts", javascript]) await cp(join(SOURCES, file), join(folder, name, file));
     }
     for (const file of ["drive.cjs", "witness.cjs"]) await cp(join(SOURCES, file), join(folder, file));
-    await writeFile(join(folder, "tsconfig.json"), JSON.stringify(TYPESCRIPT_CONFIG));
+    const compilerOptions = { strict: true, types: ["node"], skipLibCheck: true, ...TYPESCRIPT[sdk].options };
+    await writeFile(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions }));
 }
 
 interface Manifest {
     readonly peerDependencies: { readonly "@pulumi/pulumi": string };
-    readonly devDependencies: Readonly<Record<string, string>>;
 }
 
 async function manifest(): Promise<Manifest> {
@@ -87,10 +82,4 @@ export async function sdkVersion(toolbox: Toolbox, sdk: Sdk): Promise<string> {
     const oldest = /^>=(?<version>[\d.]+) /.exec(range)?.groups?.["version"];
     if (oldest === undefined) throw new Error(`no lower end in the range ${range}`);
     return oldest;
-}
-
-async function languageTools(): Promise<Record<string, string>> {
-    const { devDependencies } = await manifest();
-    const own = ["typescript", "@types/node"].map((name) => [name, devDependencies[name] ?? "*"] as const);
-    return { ...Object.fromEntries(own), "ts-node": "10", tsx: "4" };
 }
