@@ -16,6 +16,8 @@ export default tseslint.config(
                 "error",
                 { ignoreArrowShorthand: true, ignoreVoidReturningFunctions: true },
             ],
+            // Source is annotated on purpose, also where the compiler could infer the type.
+            "@typescript-eslint/no-unnecessary-type-annotations": "off",
             "@typescript-eslint/no-unused-vars": [
                 "error",
                 { argsIgnorePattern: "^_", varsIgnorePattern: "^_", ignoreRestSiblings: true },

@@ -4,8 +4,8 @@
  * What a worker of a parallel run reports to the process that started it, besides what mocha's own reporter does: what was
  * printed by tests that failed (`printed`), and that a file came to its end (`file end`).
  */
-const ParallelBuffered = require("mocha/lib/nodejs/reporters/parallel-buffered");
-const { SerializableEvent } = require("mocha/lib/nodejs/serializer");
+const ParallelBuffered = require("mocha/lib/nodejs/reporters/parallel-buffered.cjs");
+const { SerializableEvent } = require("mocha/lib/nodejs/serializer.js");
 const { announceFailures, failOnRejections, hush } = require("./mocha-run.cjs");
 
 class WorkerReporter extends ParallelBuffered {

@@ -19,6 +19,7 @@ export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Inpu
 
 function addClaim(claims: Map<string, string>, host: string, name: string): string {
     // A JavaScript program can pass any type. The provider's `check` reports that error.
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-never -- JavaScript can pass any type
     if (typeof host !== "string") return host;
     const key = normalizeAddress(host);
     const existingOwner = claims.get(key);

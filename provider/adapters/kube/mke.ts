@@ -1,5 +1,5 @@
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { V1Deployment, V1StatefulSet } from "@kubernetes/client-node" with { "resolution-mode": "import" };
+import type { V1Deployment, V1StatefulSet } from "@kubernetes/client-node";
 import type { MkeKube } from ".";
 import type {
     ConditionObject,

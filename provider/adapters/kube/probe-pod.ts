@@ -1,4 +1,4 @@
-import type { V1Pod } from "@kubernetes/client-node" with { "resolution-mode": "import" };
+import type { V1Pod } from "@kubernetes/client-node";
 import { PROBE_POD_NAME } from "../../model/checks/system-pods";
 
 export const COMPONENT_LABEL = "app.kubernetes.io/component";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { V1Container, V1Pod } from "@kubernetes/client-node" with { "resolution-mode": "import" };
+import type { V1Container, V1Pod } from "@kubernetes/client-node";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { PULL_LABEL, type PullPod } from "../../model/drains/pod-start";
 import { JsonReader } from "./json-reader";

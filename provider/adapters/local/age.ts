@@ -30,7 +30,6 @@ const scryptAsync = promisify<string, Buffer, number, object, Buffer>(scrypt);
  * unchanged.
  */
 export async function encryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
-    // The library is an ES module, which CommonJS can load only with a dynamic import.
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
     // The library's own key derivation is pure JavaScript, and would block the event loop for seconds.

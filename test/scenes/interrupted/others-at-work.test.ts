@@ -103,7 +103,7 @@ describe("while somebody else works on a cluster", function () {
                     "version-mismatch",
                     /plan autopilot is unfinished.*\n[^]*k0s kubectl delete plan autopilot/,
                 );
-                world.sim.world.runAtomically(() => world.sim.cluster.store.delete(PLANS as never, "autopilot"));
+                world.sim.world.runAtomically(() => world.sim.cluster.store.delete(PLANS, "autopilot"));
                 await begin();
             });
 

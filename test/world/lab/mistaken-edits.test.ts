@@ -35,6 +35,7 @@ const MISTAKES: readonly (readonly [title: string, edit: Edit, expectedOutput: R
         { pool: { hosts: Promise.resolve([w1.address]) as never } },
         /`hosts` must be a plain value/,
     ],
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-never -- the wrong type is the mistake
     ["an undefined address", { pool: { hosts: noAddress } }, /`hosts\["a"\]\.host` is undefined/],
     ["a renamed control plane", { controlPlaneName: "main" }, /error: /],
     ["a renamed pool", { poolName: "general" }, /the program still lists this host/],

@@ -134,6 +134,7 @@ describe("the servers of a simulated controller", () => {
         await replace();
         await assert.rejects(replace(), { code: 409 });
         const wrongUid = asModel({ preconditions: { uid: "another" } });
+        // eslint-disable-next-line @typescript-eslint/no-unsafe-never -- a plain object stands for the model
         await assert.rejects(leases.deleteNamespacedLease({ namespace, name, body: wrongUid }), { code: 409 });
     });
 

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "mocha";
-import { root } from "../support/root";
 
 // The tag is written with an escape, because a file that contains it gets a CI job for its long tests.
 const SUITE = String.raw`
@@ -22,7 +21,7 @@ describe("TEST_SHARD", () => {
     after(() => rmSync(folder, { recursive: true }));
 
     function run(TEST_SHARD: string | undefined, file = "suite.js") {
-        const args = [join(root, "node_modules/mocha/bin/_mocha"), "-r", join(__dirname, "../support/shards.js")];
+        const args = [require.resolve("mocha/bin/mocha.js"), "-r", join(__dirname, "../support/shards.js")];
         return spawnSync(process.execPath, [...args, file], {
             cwd: folder,
             env: { TEST_SHARD },
