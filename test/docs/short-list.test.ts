@@ -10,7 +10,7 @@ import { ROWS } from "./safety-index";
 
 /** Prints the file and the title of each test in the files on its command line, as the last line. */
 const LIST_TESTS = `
-    const mocha = new (require("mocha"))();
+    const mocha = new (require("mocha").Mocha)();
     const tests = [];
     mocha.files = process.argv.slice(1);
     mocha.loadFiles();
