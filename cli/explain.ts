@@ -3,7 +3,7 @@ import { inspect, type InspectionTarget } from "../provider/inspect/inspection";
 import { findRunbookTargets } from "../provider/inspect/runbook-targets";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
-import { fillInSection, readTopicsBySymptom, standaloneSection } from "./runbook";
+import { fillInSection, namesWorker, readTopicsBySymptom, standaloneSection } from "./runbook";
 import { FILE_ARGUMENT, FILE_OPTIONS, type FileFlags, INSPECTION_TIMEOUT_OPTION, loadNodes } from "./load-nodes";
 import { EXIT, type ExitCode, createProgressReporter, type Terminal } from "./terminal";
 import { formatColumns } from "./text";
@@ -55,7 +55,9 @@ async function explainForCluster(
 ): Promise<ExitCode> {
     const progress = createProgressReporter(terminal);
     const nodes = await loadNodes(file, terminal, flags);
-    const inspection = await inspect(nodes, { timeout, onProgress: progress.report }).finally(progress.end);
+    const section = standaloneSection(topic);
+    const neededNodes = selectNeededNodes(nodes, section, node);
+    const inspection = await inspect(neededNodes, { timeout, onProgress: progress.report }).finally(progress.end);
     const targets = findRunbookTargets(topic, inspection, node);
     if (node !== undefined && targets.nodes.length === 0) {
         throw new InputError({
@@ -68,8 +70,22 @@ async function explainForCluster(
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));
     // etcd's members are unknown while the cluster is unavailable.
     const controllers = targets.controllers.length > 0 ? targets.controllers : declaredControllers(nodes);
-    terminal.stdout.write(fillInSection(standaloneSection(topic), { ...targets, controllers }));
+    terminal.stdout.write(fillInSection(section, { ...targets, controllers }));
     return errors.length === 0 ? EXIT.success : EXIT.failed;
+}
+
+/**
+ * Leaves out the workers that cannot appear in the section, once `node` is a listed address. A name does not suffice,
+ * because only its host shows what a Node is called.
+ */
+function selectNeededNodes(
+    nodes: readonly InspectionTarget[],
+    section: string,
+    node: string | undefined,
+): readonly InspectionTarget[] {
+    const chosen = nodes.find(({ inputs }) => inputs.host === node);
+    if (chosen === undefined || (chosen.inputs.role !== "worker" && namesWorker(section))) return nodes;
+    return nodes.filter(({ inputs }) => inputs.role !== "worker" || inputs.host === node);
 }
 
 /** The addresses of the controller nodes, and of the controllers in any node's `cluster` input. */

@@ -72,6 +72,11 @@ const EXAMPLE_PATTERN = new RegExp(
     "g",
 );
 
+/** Whether the section has a place for a worker's name, besides those for the affected node. */
+export function namesWorker(section: string): boolean {
+    return /\bWORKER\b/.test(replaceExamples(section, PLACEHOLDER_BY_EXAMPLE));
+}
+
 /** Replaces example values in the section. Those without a replacement stay. */
 export function replaceExamples(section: string, values: Partial<Readonly<Record<ExampleValue, string>>>): string {
     return section.replace(EXAMPLE_PATTERN, (example) => values[example as ExampleValue] ?? example);

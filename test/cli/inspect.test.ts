@@ -71,6 +71,24 @@ describe("pulumi-mke inspect", function () {
         assert.deepEqual([changes, events.filter(({ kind }) => /write/.test(kind))], [[], []]);
     });
 
+    for (const [topic, name, contacted] of [
+        ["stranded-workers", "w2", ["w2"]],
+        ["stranded-workers", "c2", ["w1", "w2"]],
+        ["other-owner", "c2", []],
+    ] as const) {
+        it(`lets explain ${topic} for the address of ${name} contact only the workers that it may name`, async () => {
+            const file = folder.write(sim, { controllers: entries(...CONTROLLERS), workers: entries("w1", "w2") });
+            const byName = await pulumiMke(["explain", topic, file, "--node", name]);
+            for (const { commandLines } of sim.hosts) commandLines.splice(0);
+            const { code, stdout } = await pulumiMke(["explain", topic, file, "--node", addressOf(name)]);
+            assert.deepEqual([code, stdout], [0, byName.stdout]);
+            assert.deepEqual(
+                ["w1", "w2"].filter((worker) => sim.getHost(worker).commandLines.length > 0),
+                contacted,
+            );
+        });
+    }
+
     it("prints the inputs for a label that the file does not declare, and still ends with 0", async () => {
         const setLabels = (labels: Record<string, string>) =>
             sim.cluster.store.update(RESOURCES.nodes, "w2", ({ metadata }) => (metadata.labels = labels));
