@@ -6,7 +6,7 @@
  */
 import type { DepartingNode } from "../../model/program/intent";
 import { type ClusterFacts, type Member, type NodeObject, tryParseMemberId } from "../../model/cluster";
-import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, matchesAnyOf } from "../../model/addresses";
 import type { RemovalSituation } from "../plans/plan-types";
 import { isOnOtherMachine } from "../../model/membership/node-identity";
 import { hasHeartbeat } from "../dead-nodes/liveness";
@@ -20,8 +20,8 @@ export function findNodeReusingAddress({
     inputs,
     peerAddress,
 }: RemovalSituation): NodeObject | undefined {
-    const addresses = [peerAddress, inputs.host ?? peerAddress];
-    return cluster.nodes.find((node) => isOnOtherMachine(node, state) && haveCommonAddress(node.addresses, addresses));
+    const hasOurAddress = matchesAnyOf([peerAddress, inputs.host ?? peerAddress]);
+    return cluster.nodes.find((node) => isOnOtherMachine(node, state) && hasOurAddress(node.addresses));
 }
 
 /**

@@ -22,6 +22,8 @@ export class UnresponsiveHosts {
 
     /** Records hosts that were declared permanently lost in a `pulumi-mke restore`. */
     declareLost(hosts: readonly string[]): void {
+        // Every probe calls this, and every waiting operation listens.
+        if (hosts.length === 0) return;
         for (const host of hosts) this.lostHosts.add(normalizeAddress(host));
         for (const listener of [...this.listeners]) listener();
     }
