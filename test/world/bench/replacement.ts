@@ -40,7 +40,7 @@ const NEW_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [c4, c5, c6] };
 const COMBINED_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [...OLD_LAYOUT.controllers, ...NEW_LAYOUT.controllers] };
 
 /** The highest acceptable multiples of k0sctl's times. */
-const GOALS = { seconds: 0.6, longestGap: 1 };
+const GOALS = { seconds: 0.55, longestGap: 1 };
 
 interface ReplacementSteps {
     /** Runs after the bootstrap, and is not timed. */
