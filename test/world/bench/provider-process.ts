@@ -31,8 +31,7 @@ export const methods = {
         const created: StoredNode[] = [];
         const cost = await costOf(() =>
             forEachConcurrently(nodes, async ({ kind, args }) => {
-                const { inputs, failures } = await providers[kind].check({}, args);
-                if (failures.length > 0) throw new Error(JSON.stringify(failures));
+                const inputs = await checkedInputs({ kind, args }, {});
                 created.push({ kind, ...(await providers[kind].create(inputs)) });
             }),
         );
@@ -47,6 +46,10 @@ export const methods = {
                 if (props?.["status"] !== "ready") throw new Error(`${id}: ${JSON.stringify(props?.["drift"])}`);
             }),
         ),
+
+    /** Checks the new inputs and updates the node, as `pulumi up` does. */
+    update: ({ kind, id, outs }: StoredNode, args: RawObject): Promise<Cost> =>
+        costOf(async () => providers[kind].update(id, outs, await checkedInputs({ kind, args }, outs))),
 
     delete: ({ kind, id, outs }: StoredNode): Promise<Cost> => costOf(() => providers[kind].delete(id, outs)),
 
@@ -66,5 +69,11 @@ export const methods = {
         clearSnapshotCache();
     },
 };
+
+async function checkedInputs({ kind, args }: DeclaredNode, olds: RawObject): Promise<RawObject> {
+    const { inputs, failures } = await providers[kind].check(olds, args);
+    if (failures.length > 0) throw new Error(JSON.stringify(failures));
+    return inputs;
+}
 
 serve(methods);

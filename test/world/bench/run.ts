@@ -5,6 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
+import { benchCommands } from "./commands";
 import { benchCopyBinary } from "./copy-binary";
 import { benchDeadController } from "./dead-controller";
 import { type Figure, formatFigures } from "./figures";
@@ -44,6 +45,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
                 : benchRefreshAgainst(options.release, size, options.rounds),
         ),
     adopt: (options) => atEachSize(options, [300], benchAdoption),
+    commands: (options) => atEachSize(options, [700], benchCommands),
     rollout: (options) => benchRollouts(sizesOf(options, [30, 300])),
     removal: ({ maxWorkers }) => benchRemovals(Math.min(maxWorkers, 100)),
     copy: benchCopyBinary,
