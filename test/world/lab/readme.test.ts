@@ -120,8 +120,10 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
 
         const output = await runAsNewUser(folder, script.join(""));
 
-        const readyNodes = [...output.matchAll(/^(\S+) +Ready /gm)].map(([, name]) => name);
-        assert.deepEqual(readyNodes, ["c1", "c2", "c3", "w1"]);
+        // A Node is NotReady for some seconds when it is about a minute old (observed.md 1).
+        const nodes = [...output.matchAll(/^(\S+) +(?:Ready |NotReady +\S+ +[56]\ds )/gm)].map(([, name]) => name);
+        assert.deepEqual(nodes, ["c1", "c2", "c3", "w1"]);
+        await waitForStableNodes(c1);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
     });
 });
