@@ -22,9 +22,10 @@ export class UnresponsiveHosts {
 
     /** Records hosts that were declared permanently lost in a `pulumi-mke restore`. */
     declareLost(hosts: readonly string[]): void {
-        // Every probe calls this, and every waiting operation listens.
-        if (hosts.length === 0) return;
+        const knownCount = this.lostHosts.size;
         for (const host of hosts) this.lostHosts.add(normalizeAddress(host));
+        // Every probe reports the same hosts again, and every waiting operation listens.
+        if (this.lostHosts.size === knownCount) return;
         for (const listener of [...this.listeners]) listener();
     }
 
