@@ -72,9 +72,11 @@ const EXAMPLE_PATTERN = new RegExp(
     "g",
 );
 
+const WORKER_PLACEHOLDER = /\bWORKER\b/;
+
 /** Whether the section has a place for a worker's name, besides those for the affected node. */
 export function namesWorker(section: string): boolean {
-    return /\bWORKER\b/.test(replaceExamples(section, PLACEHOLDER_BY_EXAMPLE));
+    return WORKER_PLACEHOLDER.test(replaceExamples(section, PLACEHOLDER_BY_EXAMPLE));
 }
 
 /** Replaces example values in the section. Those without a replacement stay. */
@@ -127,7 +129,7 @@ export function fillInSection(
             title: "NODE (select with --node)",
             choices: nodes.map(describeNode),
         },
-        { pattern: /\bWORKER\b/, title: "WORKER", choices: workers },
+        { pattern: WORKER_PLACEHOLDER, title: "WORKER", choices: workers },
         { pattern: /\bLEASE\b/, title: "LEASE", choices: locks },
     ].filter(({ pattern }) => pattern.test(text));
     const choiceLists = unresolvedPlaceholders.map(
