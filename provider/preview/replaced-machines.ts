@@ -4,6 +4,7 @@
  */
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { ownsAddress } from "../decide/inventory/machine-resource";
+import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { haveCommonAddress } from "../model/addresses";
 import { needsRebuild } from "../model/drift";
 import { isNodeUrn } from "../model/program/owner";
@@ -80,14 +81,16 @@ async function isDown(run: Run, { old, news }: NodeInPreview): Promise<boolean> 
  * Pulumi deletes a machine after its node only if the state lists the machine first. If a replacement fails, a run that
  * skips the node, as with `--target`, moves the node ahead of its old machine. Both are then deleted at the same time.
  *
- * `isDeletedLast`: this run replaces the node, and deletes the old one at its end.
+ * `news` is undefined for a node that the program has dropped. Dropping its machine too would restore the order, but a
+ * provider cannot see that. `isDeletedLast`: this run deletes the stored node at its end.
  */
 export async function requireOrderedDeletes(
     run: Run,
-    old: NodeOutputs,
-    news: RawObject,
+    old: Pick<StoredNode, "owner" | "host" | "token">,
+    news: RawObject | undefined,
     isDeletedLast: boolean,
 ): Promise<void> {
+    if (old.token === undefined) return;
     const resources = (await readStoredResources(run, old.owner)) ?? [];
     const nodeUrn = resources.find(({ outputs }) => outputs["token"] === old.token)?.urn;
     const departing = resources.filter(
@@ -95,16 +98,18 @@ export async function requireOrderedDeletes(
     );
     for (const node of departing) {
         const machine = findMachinesAfter(node, resources).find(
-            ({ urn }) => willCheck(readPulumiCommand(), urn) !== false && !isReplacedAgain(urn, node, news, resources),
+            ({ urn }) =>
+                willCheck(readPulumiCommand(), urn) !== false &&
+                (news === undefined || !isReplacedAgain(urn, node, news, resources)),
         );
         if (machine === undefined) continue;
         const urns = resources.flatMap((each) => findMachinesAfter(each, resources)).map(({ urn }) => urn);
         const name = JSON.stringify(nameOfUrn(machine.urn));
         throw notReplacedError(
-            asString(node.outputs["host"]) ?? old.host,
+            asString(node.outputs["host"]) ?? old.host ?? nameOfUrn(node.urn),
             `Pulumi would delete its old machine ${name} without waiting for the node to leave the cluster`,
             [
-                "A run has skipped the node in the middle of a replacement. Replace the nodes first, then repeat this run:",
+                "A run has skipped the node in the middle of a replacement. Let the old nodes leave first, then repeat this run:",
                 `    pulumi up ${[...new Set(urns)].map((urn) => `--exclude ${shellQuoteIfNeeded(urn)}`).join(" ")}`,
             ],
         );

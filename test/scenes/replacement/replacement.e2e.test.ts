@@ -131,6 +131,33 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
             assertReplaced(scene, before, 3);
         });
 
+        for (const [dropped, ended, suffix] of [
+            ["node", 3, ""],
+            ["node and machine", 4, " @long"],
+        ] as const) {
+            it(`keeps the old machine of a dropped ${dropped} until the node has left${suffix}`, async () => {
+                const { scene, before } = await halfReplaced();
+                const { sim, engine } = scene;
+                // The other two are replaced first, so that only the dropped node can cause the refusal.
+                await engine.up(program(scene, cloud, "new"), { target: ["**::one", "**::two"] });
+                const edited = program(scene, cloud, "new", {}, dropped);
+                const members = sim.memberNames();
+                await assert.rejects(engine.preview(edited), REFUSAL);
+                await assert.rejects(engine.up(edited), REFUSAL);
+                assert.deepEqual([sim.memberNames(), cloud.ended], [members, []]);
+                await engine.up(edited, { exclude: advisedExclusions(scene) });
+                await engine.up(edited);
+                assert.deepEqual([sim.members().length, cloud.ended.length], [2, ended]);
+                assert.deepEqual(
+                    [
+                        sim.memberNames().filter((name) => before.includes(name)),
+                        cloud.ended.flatMap(({ left }) => left),
+                    ],
+                    [[], []],
+                );
+            });
+        }
+
         it("lets one up revert the image @long", async () => {
             const { scene, before } = await halfReplaced();
             await scene.engine.preview(program(scene, cloud, "old"));
@@ -153,10 +180,13 @@ function program(
     cloud: Cloud,
     image: string,
     more: Partial<MkeControllerNodeArgs> = {},
+    droppedThird?: "node" | "node and machine",
 ): () => Promise<void> {
     return () => {
         const connection = sim.connectionArgs("c1");
-        const machines = NAMES.map((name) => new Machine(`machine-${name}`, { cloud: cloud.url, image }));
+        const names = NAMES.slice(0, droppedThird === "node and machine" ? 2 : 3);
+        const declared = names.map((name) => new Machine(`machine-${name}`, { cloud: cloud.url, image }));
+        const machines = declared.slice(0, droppedThird === undefined ? 3 : 2);
         const cluster = { controllers: machines.map(({ address }) => ({ host: address, connection })) };
         const args = { connection, cluster, preflight: { os: false, minDiskMiB: false as const } };
         machines.forEach(({ address }, index) => {
