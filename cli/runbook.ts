@@ -129,7 +129,7 @@ export function fillInSection(
             title: "NODE (select with --node)",
             choices: nodes.map(describeNode),
         },
-        { pattern: WORKER_PLACEHOLDER, title: "WORKER", choices: workers },
+        { pattern: WORKER_PLACEHOLDER, title: "WORKER (the name of its Node)", choices: workers },
         { pattern: /\bLEASE\b/, title: "LEASE", choices: locks },
     ].filter(({ pattern }) => pattern.test(text));
     const choiceLists = unresolvedPlaceholders.map(

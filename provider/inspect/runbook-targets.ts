@@ -47,12 +47,12 @@ export function findRunbookTargets(topic: Topic, inspection: Inspection, node?: 
         node === undefined
             ? findAffectedNodes(topic, inspection, clusters)
             : candidates.filter((candidate) => Object.values(candidate).includes(node));
-    const workers = inspection.hosts.filter(({ role }) => role === "worker").flatMap(({ nodeName }) => nodeName ?? []);
-    const affectedWorkers = workers.filter((name) => matchingNodes.some((candidate) => candidate.name === name));
+    const workers = inspection.hosts.filter(({ role }) => role === "worker");
+    const affectedWorkers = workers.filter(({ host }) => matchingNodes.some((candidate) => candidate.host === host));
     const members = clusters.flatMap((cluster) => cluster.members);
     return {
         nodes: matchingNodes.length > 0 || node !== undefined ? matchingNodes : candidates,
-        workers: affectedWorkers.length > 0 ? affectedWorkers : workers,
+        workers: (affectedWorkers.length > 0 ? affectedWorkers : workers).flatMap(({ nodeName }) => nodeName ?? []),
         controllers: members.flatMap(({ addresses }) => addresses.slice(0, 1)),
         helpers: clusters.flatMap(listHealthyControllers),
         locks: clusters.flatMap(({ locks }) => locks.map(({ name }) => name)),

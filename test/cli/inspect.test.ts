@@ -89,6 +89,28 @@ describe("pulumi-mke inspect", function () {
         });
     }
 
+    it("lets explain put no other worker in the place of a dead one", async () => {
+        const file = folder.write(sim, { controllers: entries(...CONTROLLERS), workers: entries("w1", "w2") });
+        sim.getHost("w2").powerOff();
+        try {
+            for (const node of ["w2", addressOf("w2")]) {
+                const { stdout } = await pulumiMke([
+                    "explain",
+                    "stranded-workers",
+                    file,
+                    "--node",
+                    node,
+                    "--timeout",
+                    "2",
+                ]);
+                assert.match(stdout, /^WORKER \(the name of its Node\): none found$/m);
+                assert.match(stdout, /annotate node WORKER /);
+            }
+        } finally {
+            sim.getHost("w2").powerOn();
+        }
+    });
+
     it("prints the inputs for a label that the file does not declare, and still ends with 0", async () => {
         const setLabels = (labels: Record<string, string>) =>
             sim.cluster.store.update(RESOURCES.nodes, "w2", ({ metadata }) => (metadata.labels = labels));
