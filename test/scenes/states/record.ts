@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeManifest } from "../../world/engine/stack-files";
-import { K0S_VERSION, type Simulation } from "../../world/sim";
+import { K0S_VERSION, RESOURCES, type Simulation } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
@@ -11,6 +11,7 @@ import { installPlugin } from "../e2e/remote-cluster";
 import { storeKeys } from "./decrypt";
 import { allRecorded, compactRecordings, isRecorded, readRecording, recordingOf, writeRecording } from "./recording";
 import {
+    ANNOTATION,
     declareComponents,
     pendingDeletesOf,
     programOf,
@@ -42,6 +43,7 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
 async function play(scene: StateScenario, sim: Simulation, engine: Engine): Promise<void> {
     if (scene.isBootstrapped !== true) startCluster(sim);
     if (scene.hasManifests === true) writeManifest(sim, "c1", "platform/shop");
+    if (scene.hasAnnotation === true) annotateNode(sim, "c1", { [ANNOTATION.key]: ANNOTATION.former });
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
     if (scene.hasUnloadedSetting) {
         const { hasUnloadedSetting: _, ...first } = scene;
@@ -61,6 +63,14 @@ async function play(scene: StateScenario, sim: Simulation, engine: Engine): Prom
     if (scene.stopped.length === 0) return;
     for (const name of scene.stopped) sim.getHost(name).stopService();
     await engine.refresh();
+}
+
+function annotateNode({ cluster, world }: Simulation, name: string, annotations: Record<string, string>): void {
+    world.runAtomically(() =>
+        cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => {
+            metadata.annotations = { ...metadata.annotations, ...annotations };
+        }),
+    );
 }
 
 async function playRefusal(scene: StateScenario, name: string, sim: Simulation, engine: Engine): Promise<void> {

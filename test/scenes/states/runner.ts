@@ -1,7 +1,7 @@
 /** Child process of `states.test.ts`: checks a recorded state without the engine. */
 import assert from "node:assert/strict";
 import type { Deployment } from "@pulumi/pulumi/automation";
-import type { Simulation } from "../../world/sim";
+import { RESOURCES, type Simulation } from "../../world/sim";
 import { serveCases } from "../../world/engine/forked-cases";
 import { register } from "../../world/engine/sdk-program";
 import { type Outcome, Stack } from "../../world/engine/stack";
@@ -16,7 +16,15 @@ import {
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
-import { declareNodes, pendingDeletesOf, resourceOf, type StateScenario, SCENES, startMachines } from "./scenes";
+import {
+    ANNOTATION,
+    declareNodes,
+    pendingDeletesOf,
+    resourceOf,
+    type StateScenario,
+    SCENES,
+    startMachines,
+} from "./scenes";
 
 serveCases(async (index) => {
     const { release, name } = allRecorded()[index] ?? assert.fail(`there is no state ${index}`);
@@ -79,6 +87,14 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
         const updates = scene.controllers.map((machine) => `update ${resourceOf(scene, machine)}`);
         assert.deepEqual(await up({ ...scene, hasManifests: false }), updates);
         assertManifestsDropped(sim, scene);
+    }
+
+    if (scene.hasAnnotation === true) {
+        const nodes = () => scene.controllers.map((machine) => sim.cluster.store.get(RESOURCES.nodes, machine));
+        const values = () => nodes().map((node) => node?.metadata.annotations?.[ANNOTATION.key]);
+        assert.deepEqual(new Set(values()), new Set([ANNOTATION.declared]));
+        await up({ ...scene, hasAnnotation: false });
+        assert.deepEqual(values(), [ANNOTATION.former, undefined, undefined]);
     }
 
     if (scene.hasUnloadedSetting) {

@@ -62,6 +62,8 @@ export interface StateScenario {
     readonly hasJoinToken?: true;
     /** The control plane's `files` are `MANIFEST_FILES`. */
     readonly hasManifests?: boolean;
+    /** The control plane declares `ANNOTATION`, for which the Node c1 had another value. */
+    readonly hasAnnotation?: boolean;
     /** The pool's drain settings. */
     readonly drain?: DrainArgs;
     /** A Deployment with two replicas on the old worker. Its image is missing on w1 until the state is recorded. */
@@ -96,6 +98,8 @@ export const MANIFEST_FILES = {
     [ADOPTED_MANIFEST]: { content: namespaces("shop") },
     [CREATED_MANIFEST]: { content: namespaces("tools") },
 };
+
+export const ANNOTATION = { key: "example.com/team", former: "ops", declared: "platform" } as const;
 
 const JOINED = {
     controllers: ["c1", "c2", "c3"],
@@ -144,6 +148,7 @@ export const SCENES = {
     },
     customized: { ...JOINED, isCustomized: true },
     manifests: { ...JOINED, components: "records", hasManifests: true },
+    annotated: { ...JOINED, components: "records", hasAnnotation: true },
     bootstrapped: { ...JOINED, components: "records", isBootstrapped: true },
     upgraded: { ...JOINED, components: "records", upgradesTo: UPGRADE_TARGET },
     "upgrade-deferred": {
@@ -311,6 +316,7 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
         ...common(controllers),
         ...(scene.defaults && { defaults: scene.defaults }),
         ...(scene.hasManifests === true && { files: MANIFEST_FILES }),
+        ...(scene.hasAnnotation === true && { annotations: { [ANNOTATION.key]: ANNOTATION.declared } }),
         ...(scene.hasUnloadedSetting && { k0sConfig: WORKER_SETTING }),
         ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
         ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
