@@ -24,8 +24,13 @@ export type LoneStartPlan = { readonly kind: "start" | "wait" };
 
 /**
  * Allows the start only if the host's machine ID, ownership marker, CA and etcd member ID all match the Pulumi state.
+ * `wasUnresponsive`: k0s did not respond when the cluster was queried, so that failure says nothing of a k0s that does now.
  */
-export function planLoneStart(host: HostFacts, stored: StoredController): LoneStartPlan | Refusal {
+export function planLoneStart(
+    host: HostFacts,
+    stored: StoredController,
+    wasUnresponsive = false,
+): LoneStartPlan | Refusal {
     const guardRefusal = refuseIfK0sctlLocked(host);
     if (guardRefusal !== undefined) return guardRefusal;
     const isActive = host.units.controller?.activeState === "active";
@@ -39,7 +44,7 @@ export function planLoneStart(host: HostFacts, stored: StoredController): LoneSt
         return host.data.etcdDatabase || hasCustomEtcdDir ? refusal : { ...refusal, advice: MISSING_ETCD_DATA_ADVICE };
     }
     if (!isActive) return { kind: "start" };
-    if (host.status.state !== "responding") return { kind: "wait" };
+    if (wasUnresponsive || host.status.state !== "responding") return { kind: "wait" };
     return refuseWithoutQuorum("k0s is running on it, but its cluster is unavailable");
 }
 

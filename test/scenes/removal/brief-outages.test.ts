@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { makeNotReady, restartK0s } from "../../world/engine/brief-faults";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { isCordon, isScript } from "../../world/engine/events";
+import { atNth, isCordon, isScript } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
+import { RESOURCES } from "../../world/sim";
 
 const all = { drain: { timeout: 60 } } as const;
 const WORKERS = { cp: "c1", role: "controller", pools: { pool: "w1 w2" }, plane: { onDestroy: "reset" }, all } as const;
@@ -261,4 +262,20 @@ describeScenes("a node that is briefly down", __filename, [
             assert.match(await scene.tryUp({ per: { w1: { maintenance } } }), /pod/);
         },
     },
+    ...[1, 2, 3, 4].map((count): SceneCase => ({
+        title: `is updated if it is the only controller, and comes up just before probe ${count}`,
+        start: { plain: true, cp: "c1" },
+        async play(scene) {
+            const c1 = scene.sim.getHost("c1");
+            c1.stopService();
+            scene.on(
+                atNth(count, isScript("probe"), () => {
+                    c1.startService();
+                    scene.sim.advance(60);
+                }),
+            );
+            await scene.up({ all: { labels: { zone: "a" } } }, { env: { PULUMI_MKE_PREVIEW: "offline" } });
+            assert.equal(scene.sim.cluster.store.get(RESOURCES.nodes, "c1")?.metadata.labels?.["zone"], "a");
+        },
+    })),
 ]);
