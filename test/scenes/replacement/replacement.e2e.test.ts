@@ -49,24 +49,21 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
         assert.deepEqual((await engine.up(program(scene, cloud, "new"))).changes, { same: 8 });
     });
 
-    it("touches no controller that a worker depends on without one @long", async () => {
-        const scene = await start(["w1"]);
-        const { sim, engine } = scene;
-        await startInCloud(scene);
-        await engine.up(program(scene, cloud, "old"));
-        const { name, address } = helperOf(scene, "w1");
-        await assert.rejects(engine.up(program(scene, cloud, "new")), (error: Error) =>
-            error.message.includes(`worker w1 reaches the API through ${address}`),
-        );
-        assert.ok(scene.sim.memberNames().includes(name));
-        assert.equal(sim.getHost(name).units.installed?.active, "active");
-        assert.equal(sim.cluster.store.get(RESOURCES.nodes, name)?.spec?.["unschedulable"], undefined);
-        assert.ok(!cloud.ended.some((ended) => ended.name === name));
-        // Said only now, to a removal that knows an earlier program.
-        await engine.up(program(scene, cloud, "new", { allowStrandedWorkers: true }));
-        assert.equal(sim.members().length, 3);
-        assert.equal(cloud.ended.length, 3);
-    });
+    for (const isWorkerFirst of [false, true]) {
+        const order = isWorkerFirst ? "before" : "beside";
+        it(`redirects a worker without an external address, whose update runs ${order} the joins @long`, async () => {
+            const scene = await start(["w1"]);
+            const { sim, engine } = scene;
+            await startInCloud(scene);
+            await engine.up(program(scene, cloud, "old"));
+            const before = sim.memberNames();
+            assert.ok(before.includes(helperOf(scene, "w1").name));
+            await engine.up(program(scene, cloud, "new", {}, { isWorkerFirst }));
+            assert.equal(sim.members().length, 3);
+            assert.deepEqual(cloud.ended.map(({ name }) => name).sort(), before);
+            assert.ok(sim.memberNames().includes(helperOf(scene, "w1").name));
+        });
+    }
 
     describe("after a failed join, and a targeted run that skips the nodes", () => {
         const REFUSAL = /Pulumi would delete its old machine "machine-\w+" without waiting for the node/;
@@ -140,7 +137,7 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
                 const { sim, engine } = scene;
                 // The other two are replaced first, so that only the dropped node can cause the refusal.
                 await engine.up(program(scene, cloud, "new"), { target: ["**::one", "**::two"] });
-                const edited = program(scene, cloud, "new", {}, dropped);
+                const edited = program(scene, cloud, "new", {}, { droppedThird: dropped });
                 const members = sim.memberNames();
                 await assert.rejects(engine.preview(edited), REFUSAL);
                 await assert.rejects(engine.up(edited), REFUSAL);
@@ -180,7 +177,7 @@ function program(
     cloud: Cloud,
     image: string,
     more: Partial<MkeControllerNodeArgs> = {},
-    droppedThird?: "node" | "node and machine",
+    { droppedThird, isWorkerFirst }: { droppedThird?: "node" | "node and machine"; isWorkerFirst?: boolean } = {},
 ): () => Promise<void> {
     return () => {
         const connection = sim.connectionArgs("c1");
@@ -189,10 +186,11 @@ function program(
         const machines = declared.slice(0, droppedThird === undefined ? 3 : 2);
         const cluster = { controllers: machines.map(({ address }) => ({ host: address, connection })) };
         const args = { connection, cluster, preflight: { os: false, minDiskMiB: false as const } };
+        const worker = new MkeWorkerNode("w1", { ...args, host: sim.getHost("w1").address }, { dependsOn: machines });
+        const options = { dependsOn: isWorkerFirst === true ? [worker] : [] };
         machines.forEach(({ address }, index) => {
-            new MkeControllerNode(NAMES[index] ?? "", { ...args, ...more, host: address });
+            new MkeControllerNode(NAMES[index] ?? "", { ...args, ...more, host: address }, options);
         });
-        new MkeWorkerNode("w1", { ...args, host: sim.getHost("w1").address }, { dependsOn: machines });
         return Promise.resolve();
     };
 }
