@@ -87,10 +87,13 @@ describeEngine("a live preview through the engine", (start) => {
         assert.match(replacement, /cp-a: live: joins the cluster as c3[^]*cp-b: live: joins the cluster as c4/);
         assert.doesNotMatch(replacement, UNEXPECTED_WARNING);
 
+        const shrunk = components(scene, { a: "c1", b: "c2" }, ["w1"], settings);
+        const shrinking = await previewLive(scene, shrunk);
+        assert.match(shrinking, /pool-w2: live: the removal of \S+ passes the preview's checks/);
+        assert.doesNotMatch(shrinking, UNEXPECTED_WARNING);
+
         addDatabase(sim, "w2", 2);
-        const shrinking = await previewLive(scene, components(scene, { a: "c1", b: "c2" }, ["w1"], settings));
-        assert.match(shrinking, /pool-w2: live: the removal of \S+ passes its other checks/);
-        assert.match(shrinking, /warning: pool-w2: the drain of Node w2 would be held/);
+        await assert.rejects(previewLive(scene, shrunk), /would be refused: [^]*exists only on Node w2/);
     });
 
     it("predicts an upgrade with a new worker, and a controller that takes another's place @long", async () => {
