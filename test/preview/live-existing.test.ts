@@ -136,9 +136,9 @@ describe("the live preview of a replacement", () => {
         scene.sim.getHost("c3").powerOff();
         scene.sim.advance(300);
         const host = scene.host("c4");
-        assert.match(
-            await scene.preview("c3", { host }),
-            /^c3: warning: the join would be refused: [^]*PULUMI_MKE_REMOVE/,
+        await assert.rejects(
+            scene.preview("c3", { host }),
+            /would be refused: the host is unreachable[^]*PULUMI_MKE_REMOVE_UNREACHABLE=10\.77\.0\.13 pulumi up/,
         );
         const output = await withEnvironment({ PULUMI_MKE_REMOVE_UNREACHABLE: "10.77.0.13" }, () =>
             scene.preview("c3", { host }),

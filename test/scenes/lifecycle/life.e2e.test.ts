@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
+import { isHostChange } from "../../world/engine/events";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { Cloud, leftOn, Machine } from "../e2e/machines";
@@ -26,7 +27,7 @@ describeEngine("keys that rotate", (start) => {
 });
 
 describeEngine("a preview in which nothing is known yet", (start) => {
-    it("says what will be made and replaced, and opens no connection @long", async () => {
+    it("says what will be made and replaced, and changes no host @long", async () => {
         const { sim, engine } = await start(["c2"]);
         const cloud = await Cloud.start(sim, "c1");
         try {
@@ -42,11 +43,11 @@ describeEngine("a preview in which nothing is known yet", (start) => {
                 return Promise.resolve();
             };
             assert.deepEqual(await engine.preview(program("old")), { create: 3 });
-            assert.deepEqual(programsIn(sim), []);
+            assert.deepEqual(programsIn(sim).filter(isHostChange), []);
             await engine.up(program("old"));
             const began = programsIn(sim).length;
             assert.deepEqual(await engine.preview(program("new")), { same: 1, replace: 2 });
-            assert.equal(programsIn(sim).length, began);
+            assert.deepEqual(programsIn(sim).slice(began).filter(isHostChange), []);
         } finally {
             cloud.close();
         }
@@ -71,6 +72,6 @@ describeEngine("two stacks that change one cluster at the same time", (start) =>
 });
 
 /** Any sign that somebody looked at a host. */
-function programsIn(sim: EndToEndScene["sim"]): readonly unknown[] {
+function programsIn(sim: EndToEndScene["sim"]) {
     return sim.events.filter(({ kind }) => kind === "program");
 }
