@@ -24,7 +24,7 @@ export type LoneStartPlan = { readonly kind: "start" | "wait" };
 
 /**
  * Allows the start only if the host's machine ID, ownership marker, CA and etcd member ID all match the Pulumi state.
- * `wasUnresponsive`: k0s did not respond when the cluster was queried, so that failure says nothing of a k0s that does now.
+ * `wasUnresponsive`: the cluster's query failed because k0s did not respond. If it responds now, it has just started.
  */
 export function planLoneStart(
     host: HostFacts,
