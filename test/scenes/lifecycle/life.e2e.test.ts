@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
-import { isHostChange } from "../../world/engine/events";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { Cloud, leftOn, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 describeEngine("keys that rotate", (start) => {
     it("are used by up at once, and by refresh and destroy after it @long", async () => {
@@ -43,11 +42,11 @@ describeEngine("a preview in which nothing is known yet", (start) => {
                 return Promise.resolve();
             };
             assert.deepEqual(await engine.preview(program("old")), { create: 3 });
-            assert.deepEqual(programsIn(sim).filter(isHostChange), []);
+            assert.deepEqual(writesIn(sim), []);
             await engine.up(program("old"));
-            const began = programsIn(sim).length;
+            const began = sim.events.length;
             assert.deepEqual(await engine.preview(program("new")), { same: 1, replace: 2 });
-            assert.deepEqual(programsIn(sim).slice(began).filter(isHostChange), []);
+            assert.deepEqual(writesIn(sim, began), []);
         } finally {
             cloud.close();
         }
@@ -70,8 +69,3 @@ describeEngine("two stacks that change one cluster at the same time", (start) =>
         }
     });
 });
-
-/** Any sign that somebody looked at a host. */
-function programsIn(sim: EndToEndScene["sim"]) {
-    return sim.events.filter(({ kind }) => kind === "program");
-}
