@@ -7,7 +7,7 @@ import { root } from "../world/support/root";
 
 const FOLDER = join(root, "test/sdk/released-programs");
 
-describe("programs written for the last release", () => {
+describe("programs written for the last two releases", () => {
     it("compile under strict", () => {
         const programs = readdirSync(FOLDER).map(
             (name) => [name.replace(/\.txt$/, ""), readFileSync(join(FOLDER, name), "utf8")] as const,
