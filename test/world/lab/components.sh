@@ -10,9 +10,10 @@
 set -euo pipefail
 [ $# -ge 1 ] || { sed -n 2,9p "$0"; exit 2; }
 mkdir -p "$1"
-DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.36.3} ETCD=${ETCD_VERSION:-3.6.14} KONNECTIVITY=${KONNECTIVITY_VERSION:-0.36.0}
-CONTAINERD=${CONTAINERD_VERSION:-2.3.3} minor=${K8S#1.}
+DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.37.4} ETCD=${ETCD_VERSION:-3.7.4} KONNECTIVITY=${KONNECTIVITY_VERSION:-0.37.2}
+CONTAINERD=${CONTAINERD_VERSION:-2.3.8} minor=${K8S#1.}
 shift
+HERE=$(cd "$(dirname "$0")" && pwd)
 W=$(mktemp -d)
 trap 'rm -rf "$W"' EXIT
 mkdir "$W/out"
@@ -83,7 +84,9 @@ if [ ${#kube[@]} -gt 0 ]; then
   quiet go mod tidy
   V=k8s.io/component-base/version
   for n in "${kube[@]}"; do
-    build "k8s.io/kubernetes/cmd/$n" "$n" -tags providerless \
+    package=k8s.io/kubernetes/cmd/$n
+    [ "$n" != kubelet ] || [ "${minor%%.*}" -lt 37 ] || package=$HERE/kubelet.go
+    build "$package" "$n" -tags providerless \
       -ldflags "-s -w -X $V.gitVersion=v$K8S -X $V.gitMajor=1 -X $V.gitMinor=${minor%%.*}"
   done
 fi
