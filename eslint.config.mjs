@@ -5,7 +5,7 @@ export default tseslint.config(
     // The packages that the examples need are not here: test/docs/examples.test.ts has their types checked.
     { ignores: ["dist/", "node_modules/", "examples/", "**/*.js", "**/*.cjs", "**/*.mjs"] },
     {
-        files: ["**/*.ts", "**/*.mts"],
+        files: ["**/*.ts"],
         extends: [...tseslint.configs.strictTypeChecked],
         languageOptions: { parserOptions: { project: "./tsconfig.json", tsconfigRootDir: import.meta.dirname } },
         linterOptions: { reportUnusedDisableDirectives: "error" },

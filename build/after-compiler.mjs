@@ -1,5 +1,5 @@
 // What the compiler does not do: provider/**/*.sh goes to dist/ at the same relative place (or to another directory, named as
-// first argument), client-node's code into the module that names it, and what editors know of `hosts.yaml` into a file.
+// first argument), and what editors know of `hosts.yaml` into a file.
 import {
     chmodSync,
     existsSync,
@@ -14,7 +14,6 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { globSync } from "tinyglobby";
-import { bundle } from "./bundle.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const target = process.argv[2] ?? join(root, "dist");
@@ -28,11 +27,9 @@ function update(path, content) {
 
 for (const entry of readdirSync(join(root, "provider"), { recursive: true, withFileTypes: true })) {
     if (!entry.isFile() || !entry.name.endsWith(".sh")) continue;
-    const source = join(entry.parentPath ?? entry.path, entry.name);
+    const source = join(entry.parentPath, entry.name);
     update(join(target, source.slice(root.length)), readFileSync(source, "utf8"));
 }
-
-await bundle(root, target);
 
 const { hostsSchema } = createRequire(import.meta.url)(join(target, "provider/hosts-file/index.js"));
 update(join(target, "hosts.schema.json"), JSON.stringify(hostsSchema()));

@@ -52,7 +52,7 @@ describe("the folders of the provider", () => {
         assert.deepEqual(packages.filter(({ of }) => of.startsWith("@pulumi/")).map(inWords), []);
     });
 
-    it("load only packages that are installed with this one: client-node is not, its code is in a file of ours", () => {
+    it("load only packages that are installed with this one", () => {
         const { dependencies } = JSON.parse(readFileSync(join(PROVIDER, "..", "package.json"), "utf8")) as {
             readonly dependencies: Readonly<Record<string, string>>;
         };

@@ -80,8 +80,6 @@ describe("the package, as it is installed, loaded and run", function () {
             "dist/sdk/index.js",
             "dist/sdk/index.d.ts",
             "dist/provider/index.js",
-            "dist/provider/adapters/kube/client-node.LICENSE.txt",
-            "dist/provider/adapters/kube/client-node.mjs",
             "dist/hosts.schema.json",
             "docs/runbook.md",
             "examples/README.md",
