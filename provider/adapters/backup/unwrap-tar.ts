@@ -1,6 +1,6 @@
 /** Removes the encryption and compression around a backup's tar stream. */
 import { pipeline, Readable } from "node:stream";
-import { createGunzip } from "node:zlib";
+import { createGunzip, createZstdDecompress } from "node:zlib";
 import { AGE_HEADER, ARMOR_HEADER, decryptWithPassphrase, decodeArmor } from "../local/age";
 import { peek } from "../local/peek";
 
@@ -8,8 +8,8 @@ import { peek } from "../local/peek";
 export class UnreadableArchiveError extends Error {}
 
 const PEEK_BYTES = 512;
-const GZIP_MAGIC = "1f8b";
-const UNSUPPORTED_FORMAT_MAGIC = { zip: "504b0304", xz: "fd377a585a00", zstd: "28b52ffd", bzip2: "425a68" };
+const DECOMPRESSOR_BY_MAGIC = { "1f8b": createGunzip, "28b52ffd": createZstdDecompress };
+const UNSUPPORTED_FORMAT_MAGIC = { zip: "504b0304", xz: "fd377a585a00", bzip2: "425a68" };
 
 /**
  * Returns the tar stream inside `input`. Each layer is recognised by its first bytes, so the layers may be nested in
@@ -21,13 +21,11 @@ export async function unwrapTar(
 ): Promise<AsyncIterable<Buffer>> {
     const { head, stream } = await peek(input, PEEK_BYTES);
     const hex = head.toString("hex");
-    if (hex.startsWith(GZIP_MAGIC)) {
+    const [, createDecompressor] = Object.entries(DECOMPRESSOR_BY_MAGIC).find(([magic]) => hex.startsWith(magic)) ?? [];
+    if (createDecompressor !== undefined) {
+        const compressed = Readable.from(stream, { objectMode: false });
         // The callback can ignore errors, because `pipeline` also passes them to the reader of `unzipped`.
-        const unzipped = pipeline(
-            Readable.from(stream, { objectMode: false }),
-            createGunzip({ chunkSize: 1 << 18 }),
-            () => undefined,
-        );
+        const unzipped = pipeline(compressed, createDecompressor({ chunkSize: 1 << 18 }), () => undefined);
         return unwrapTar(unzipped, passphrase);
     }
     if (head.toString().trimStart().startsWith(ARMOR_HEADER)) return unwrapTar(decodeArmor(stream), passphrase);
@@ -37,6 +35,7 @@ export async function unwrapTar(
         return unwrapTar(await decryptWithPassphrase(stream, passphrase), passphrase);
     }
     const [format] = Object.entries(UNSUPPORTED_FORMAT_MAGIC).find(([, magic]) => hex.startsWith(magic)) ?? [];
-    if (format !== undefined) throw new UnreadableArchiveError(`it is a ${format} file; convert it to .tar or .tar.gz`);
+    if (format !== undefined)
+        throw new UnreadableArchiveError(`its format is ${format}; convert it to .tar or .tar.gz`);
     return stream;
 }

@@ -4,13 +4,13 @@ import { peek } from "../local/peek";
 const SIGNATURES = [
     { format: "file", offset: 0, magic: "\x7fELF" },
     { format: "tar", offset: 0, magic: "\x1f\x8b" },
-    { format: "zstd", offset: 0, magic: "\x28\xb5\x2f\xfd" },
+    { format: "tar", offset: 0, magic: "\x28\xb5\x2f\xfd" },
     { format: "tar", offset: 257, magic: "ustar" },
 ] as const;
 const HEAD_BYTES = Math.max(...SIGNATURES.map(({ offset, magic }) => offset + magic.length));
 
 interface DetectedBlob {
-    /** `file` is a bare ELF executable. `tar` is a plain or gzipped archive. Undefined if no signature matches. */
+    /** `file` is a bare ELF executable. `tar` is an archive: plain, gzip or zstd. Undefined if no signature matches. */
     readonly format: (typeof SIGNATURES)[number]["format"] | undefined;
     /** The whole blob. Destroying this stream destroys the source. */
     readonly content: Readable;

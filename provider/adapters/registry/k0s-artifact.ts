@@ -80,10 +80,8 @@ function chooseLayer(layers: readonly RawObject[]): K0sLayer {
     const [digest = "", mediaType = ""] = [asString(layer["digest"]), asString(layer["mediaType"])];
     if (!SHA256.test(digest))
         throw unusableArtifactError(`its layer has the digest ${JSON.stringify(digest)}, which is not a sha256 digest`);
-    if (mediaType.includes("zstd"))
-        throw unusableArtifactError(`its layer is a ${mediaType}; only gzip and plain files are supported`);
     if (!Number.isSafeInteger(size)) throw unusableArtifactError("its layer does not specify its size");
-    return { digest, size: size as number, fallbackFormat: /\btar[+.]gzip\b/.test(mediaType) ? "tar" : "file" };
+    return { digest, size: size as number, fallbackFormat: /\btar[+.](gzip|zstd)\b/.test(mediaType) ? "tar" : "file" };
 }
 
 /** Opens the k0s binary. Content from an archive is unverified until the stream has ended successfully. */
@@ -96,10 +94,6 @@ export async function openK0s(
     const { format = layer.fallbackFormat, content: blob } = await detectFormat(
         await registry.blob(repository, layer.digest, deadline),
     );
-    if (format === "zstd") {
-        blob.destroy();
-        throw unusableArtifactError("its layer is compressed with zstd; only gzip and plain files are supported");
-    }
     if (format === "tar") return { content: streamBinaryFromArchive(blob, layer.digest) };
     return { content: blob, size: layer.size, sha256: layer.digest.slice("sha256:".length) };
 }

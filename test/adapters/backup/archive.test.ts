@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } fr
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { gunzipSync } from "node:zlib";
+import { constants, gunzipSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { Header } from "tar";
 import { type Archive, readArchive } from "../../../provider/adapters/backup/archive";
@@ -19,6 +19,8 @@ import { archiveEntries } from "../../world/support/unpack";
 
 const KEY = "/etc/k0s/encryption.yaml";
 const CONFIG = JSON.stringify({ spec: { api: { extraArgs: { "encryption-provider-config": KEY } } } });
+
+const zstd = (content: Buffer): Buffer => zstdCompressSync(content, { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
 
 describe("reading a backup archive", function () {
     this.timeout("1m");
@@ -76,11 +78,11 @@ describe("reading a backup archive", function () {
         return uploaded.map((entry) => entry.path);
     }
 
-    it("accepts it gunzipped, and ASCII-armored", async () => {
+    it("accepts it gunzipped, compressed with zstd, and ASCII-armored", async () => {
         const encrypted = await buffer(await encryptWithPassphrase(Readable.from([packed()]), "passphrase"));
         const lines = encrypted.toString("base64").match(/.{1,64}/g) ?? [];
         const armored = ["-----BEGIN AGE ENCRYPTED FILE-----", ...lines, "-----END AGE ENCRYPTED FILE-----"];
-        for (const content of [gunzipSync(packed()), `${armored.join("\r\n")}\n`])
+        for (const content of [gunzipSync(packed()), zstd(gunzipSync(packed())), `${armored.join("\r\n")}\n`])
             assert.equal(await read(content, ({ facts }) => facts.clusterId), "uid");
     });
 
@@ -104,8 +106,43 @@ describe("reading a backup archive", function () {
 
     it("names a compression that it cannot read", async () => {
         await assert.rejects(
-            read(Buffer.from("28b52ffd00", "hex"), () => undefined),
-            /it is a zstd file/,
+            read(Buffer.from("fd377a585a0000", "hex"), () => undefined),
+            /its format is xz/,
+        );
+    });
+
+    describe("with damage that only the checksum after tar's end marker reveals", () => {
+        /** Random padding keeps the checksum out of the chunks that are read ahead of the end marker. */
+        const padded = (): Buffer => Buffer.concat([gunzipSync(packed()), randomBytes(4 << 20)]);
+        const encrypt = async (content: Buffer) =>
+            buffer(await encryptWithPassphrase(Readable.from([content]), "passphrase"));
+        const refuses = (content: Buffer) =>
+            assert.rejects(
+                read(content, () => undefined),
+                /cannot be restored: it is damaged/,
+            );
+
+        it("refuses a changed byte in a key", async () => {
+            const stored = gzipSync(padded(), { level: 0 });
+            assert.equal(await read(stored, ({ facts }) => facts.clusterId), "uid");
+            stored.write("E", stored.indexOf("encryption key"));
+            await refuses(stored);
+        });
+
+        for (const [format, wrap] of Object.entries({ gzip: gzipSync, zstd, age: encrypt })) {
+            it(`refuses ${format} data whose end is changed or missing`, async () => {
+                const content = await wrap(padded());
+                await refuses(content.subarray(0, -2));
+                await refuses(Buffer.concat([content.subarray(0, -4), Buffer.from("oops")]));
+            });
+        }
+    });
+
+    it("refuses a plain archive that ends inside a file", async () => {
+        const plain = gunzipSync(packed());
+        await assert.rejects(
+            read(plain.subarray(0, plain.indexOf("encryption key") + 3), () => undefined),
+            /it is damaged/,
         );
     });
 

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { buffer } from "node:stream/consumers";
+import { gunzipSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { Registry, type RegistryAccess } from "../../../provider/adapters/registry/client";
 import { findK0sLayer, openK0s } from "../../../provider/adapters/registry/k0s-artifact";
@@ -84,6 +86,14 @@ for (const [what, start, parts] of kinds) {
                 assert.ok((await fetch(tag)).equals(PROGRAM));
             });
 
+            for (const [format, compress] of Object.entries({ gzip: gzipSync, zstd: zstdCompressSync })) {
+                it(`extracts it from a ${format} layer whose digest also covers data after the end marker`, async () => {
+                    const padded = Buffer.concat([gunzipSync(tarball({ k0s: PROGRAM })), randomBytes(4 << 20)]);
+                    const layer = { content: compress(padded), mediaType: TAR.replace("gzip", format) };
+                    assert.ok((await fetch(await push(format, artifact(layer)))).equals(PROGRAM));
+                });
+            }
+
             it("selects the host's architecture, by tag and by digest", async () => {
                 const both = imageIndex({
                     arm64: artifact({ content: OTHER }),
@@ -150,7 +160,6 @@ describe("a corrupted artifact", () => {
             /no file named k0s/,
         ],
         ["no archive", artifact({ content: PROGRAM, mediaType: TAR }), /cannot be read as a tar archive/],
-        ["zstd", artifact({ content: PROGRAM, mediaType: TAR.replace("gzip", "zstd") }), /gzip and plain files/],
     ];
     for (const [name, manifest, words] of cases) {
         it(`is refused: ${name}`, async () => {
