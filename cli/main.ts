@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import "../sdk/node-version";
 import { run } from "./program";
 
 void run(process.argv.slice(2), process).then((code) => (process.exitCode = code));

@@ -1,4 +1,5 @@
 /** `pulumi-mke/provider`: the provider, with its log connected to the engine. */
+import "./node-version";
 import * as provider from "../provider";
 import { sendDiagnosticsTo } from "../provider/basics/diagnostics";
 import { engineAddress } from "../provider/basics/engine";

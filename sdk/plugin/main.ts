@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /** `pulumi-resource-mke`: the plugin that `pulumi install` turns into an SDK. */
+import "../node-version";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";

@@ -6,7 +6,7 @@ import { serializedStub } from "../world/support/stub-text";
 
 /**
  * State that exists holds this text. A change of it is an update of every node of every user, so it fails here first;
- * `stub.<kind>.txt` is what `@pulumi/pulumi` 3.248.0 and 3.276.0 both make of `sdk/stub.ts`.
+ * `stub.<kind>.txt` is what `@pulumi/pulumi` 3.248.0 and 3.280.0 both make of `sdk/stub.ts`.
  */
 describe("the text stored with a resource", () => {
     for (const kind of ["controller", "worker", "bootstrap", "joinToken"] as const) {
