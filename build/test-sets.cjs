@@ -185,8 +185,6 @@ const options = {
         // Simulations create much short-lived garbage, and have few functions that are worth optimising.
         "min-semi-space-size=32",
         "max-semi-space-size=32",
-        // Later versions of V8 reject this flag.
-        ...(process.versions.node.startsWith("20.") ? ["interrupt-budget=500000"] : []),
     ],
 };
 

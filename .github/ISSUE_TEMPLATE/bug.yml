@@ -24,6 +24,6 @@ body:
     attributes:
       label: Versions
       description: pulumi-mke, @pulumi/pulumi, Pulumi CLI, Node.js, k0s or MKE
-      placeholder: 0.5.0, 3.248.0, v3.250.0, 20.20.0, v1.36.3+k0s.2
+      placeholder: 0.16.0, 3.280.0, v3.274.1, 26.15.1, v1.37.4+k0s.0
     validations:
       required: true

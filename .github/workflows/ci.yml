@@ -1,4 +1,4 @@
-# The short list of tests, on one version of Node.js. nightly.yml calls this workflow for the rest.
+# The short list of tests. nightly.yml calls this workflow for the rest.
 name: CI
 on:
   push:
@@ -6,7 +6,6 @@ on:
   pull_request:
   workflow_call:
     inputs:
-      node: { type: string, required: true }
       all: { type: boolean, required: true }
 permissions:
   contents: read
@@ -16,15 +15,15 @@ jobs:
     timeout-minutes: ${{ inputs.all && 180 || 60 }}
     # Only the runs of one pull request share a group.
     concurrency:
-      group: ci-${{ github.event.pull_request.number || format('{0}-{1}', github.run_id, inputs.node) }}
+      group: ci-${{ github.event.pull_request.number || github.run_id }}
       cancel-in-progress: true
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with: { node-version: "${{ inputs.node || 26 }}", cache: npm }
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
+        with: { node-version: 26, cache: npm }
+      - uses: actions/setup-go@v6
         with: { go-version: "1.27", cache: false }
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/pulumi-mke

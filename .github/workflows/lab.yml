@@ -7,7 +7,7 @@ on:
 permissions:
   contents: read
 env:
-  K0S_VERSION: v1.36.3+k0s.2
+  K0S_VERSION: v1.37.4+k0s.0
 jobs:
   released-k0s:
     runs-on: ubuntu-24.04
@@ -15,11 +15,11 @@ jobs:
     defaults:
       run: { shell: bash }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with: { node-version: 26, cache: npm }
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with: { go-version: "1.27", cache: false }
       - name: Install the lab's tools
         run: |

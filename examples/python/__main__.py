@@ -5,7 +5,7 @@ import pulumi
 import pulumi_mke as mke
 
 if not (shutil.which("node") and os.path.isdir("node_modules")):
-    raise pulumi.RunError("pulumi-mke needs Node.js 20.19 or newer and node_modules: run `npm ci`")
+    raise pulumi.RunError("pulumi-mke needs Node.js 26 or newer and node_modules: run `npm ci`")
 
 config = pulumi.Config()
 controllers = config.require_object("controllers")

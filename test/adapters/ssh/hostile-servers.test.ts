@@ -160,7 +160,7 @@ describeWithBothClients("a misbehaving SSH server @long", (client) => {
     });
 
     if (client.openSsh === undefined)
-        it("that offers only ML-KEM is reached from Node.js 24.7 on, and is reported before", async function () {
+        it("that offers only ML-KEM is reached", async function () {
             skipWithout(this, "sshd with ML-KEM");
             const server = await TestSshd.start({
                 client,
@@ -168,9 +168,7 @@ describeWithBothClients("a misbehaving SSH server @long", (client) => {
                 program: NEWEST_SSHD,
             });
             ends.push(() => server.stop());
-            const handshake = pool.endpoint(HOST, server.connection()).hostKeyFingerprint(soon());
-            if (process.versions.node.localeCompare("24.7", "en", { numeric: true }) >= 0) await handshake;
-            else assert.match(await failure(handshake), /no matching key exchange: the host offers mlkem768/);
+            await works(pool.endpoint(HOST, server.connection()));
         });
 
     it("is reported while it penalises failed logins, and is reached afterwards", async function () {

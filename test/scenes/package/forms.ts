@@ -10,8 +10,6 @@ export const DIMENSIONS = {
         "JavaScript, CommonJS",
         "JavaScript, ES modules",
     ],
-    /** Major versions of Node.js. */
-    node: ["20", "22", "24", "26"],
     /** Of the SDK, the oldest and the newest that the package may be used with. */
     sdk: ["oldest", "newest"],
 } as const;
@@ -19,18 +17,16 @@ export const DIMENSIONS = {
 export type Dimension = keyof typeof DIMENSIONS;
 export type Installer = (typeof DIMENSIONS.installer)[number];
 export type Language = (typeof DIMENSIONS.language)[number];
-export type NodeVersion = (typeof DIMENSIONS.node)[number];
 export type Sdk = (typeof DIMENSIONS.sdk)[number];
 
 export interface Form {
     readonly installer: Installer;
     readonly language: Language;
-    readonly node: NodeVersion;
     readonly sdk: Sdk;
 }
 
 /**
- * Every installer with every language, and the other two dealt out so that any two values of different dimensions meet in
+ * Every installer with every language, and the SDKs dealt out so that any two values of different dimensions meet in
  * some form. By installer and SDK, because forms that agree in both share a project directory.
  */
 export const FORMS: readonly Form[] = DIMENSIONS.installer
@@ -38,7 +34,6 @@ export const FORMS: readonly Form[] = DIMENSIONS.installer
         DIMENSIONS.language.map((language, j): Form => ({
             installer,
             language,
-            node: DIMENSIONS.node[((i + j) % 4) as 0 | 1 | 2 | 3],
             sdk: DIMENSIONS.sdk[((i + Math.floor(j / 2)) % 2) as 0 | 1],
         })),
     )
@@ -53,6 +48,6 @@ export const COMMANDS: Readonly<Record<Language, readonly string[]>> = {
     "JavaScript, ES modules": ["drive.cjs", "modules/program.mjs", "import"],
 };
 
-export function titleOf({ installer, language, node, sdk }: Form): string {
-    return `${installer}; ${language}; Node ${node}; ${sdk} SDK`;
+export function titleOf({ installer, language, sdk }: Form): string {
+    return `${installer}; ${language}; ${sdk} SDK`;
 }

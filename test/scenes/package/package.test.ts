@@ -37,7 +37,7 @@ describe("the package, as it is installed, loaded and run", function () {
 
     const toolboxOf = (): Toolbox => opened ?? assert.fail("the tools were not installed");
 
-    /** Forms that differ in language and Node.js share a directory, made by the first of them. */
+    /** Forms that differ in language share a directory, made by the first of them. */
     const projectOf = ({ installer, sdk }: Form): Promise<string> => {
         const key = `${installer} ${sdk}`;
         const made = projects.get(key) ?? makeProject(toolboxOf(), installer, sdk);
@@ -112,11 +112,9 @@ describe("the package, as it is installed, loaded and run", function () {
             for (const { name, text } of run.texts) assert.equal(text, TEXTS[name as keyof typeof TEXTS]);
 
             assert.equal(run.sdk, await sdkVersion(toolboxOf(), form.sdk));
-            assert.match(run.node, new RegExp(`^v${form.node}\\.`));
             assert.ok(run.providers.length > 0, "no dynamic provider was seen");
             const home = form.installer === "npm link" ? root : project;
-            for (const { node, script, provider } of run.providers) {
-                assert.equal(node, run.node);
+            for (const { script, provider } of run.providers) {
                 assert.ok(script.startsWith(realpathSync(project)), `SDK of another project: ${script}`);
                 assert.ok(provider.startsWith(realpathSync(home)), `package of another project: ${provider}`);
             }
@@ -147,7 +145,7 @@ describe("the package, as it is installed, loaded and run", function () {
             const commands = commandsOf(page).filter((line) => pattern.test(line));
             const env = { ...process.env, ...WITHOUT_COMPILER, REPO: await publishWorkingTree(folder) };
             await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
-            const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };
+            const form: Form = { installer: "npm", language: "JavaScript, CommonJS", sdk: "oldest" };
             const run = await runForm(pulumi ?? "", toolboxOf(), project, form);
             assert.deepEqual([run.up, run.joined], [{ create: 3 }, ["c1", "c2"]]);
             assert.ok(run.providers[0]?.provider.startsWith(realpathSync(project)));

@@ -48,7 +48,7 @@ const INSTALL: Readonly<Record<Installer, (toolbox: Toolbox, folder: string) => 
     },
 };
 
-/** Build scripts of dependencies are left out everywhere: they would build for the Node.js that installs. */
+/** Build scripts of dependencies are left out everywhere: they only compile optional native modules. */
 function npmInstall(toolbox: Toolbox, folder: string): Promise<string> {
     return toolbox.npm(folder, "install", "--ignore-scripts", "--prefer-offline");
 }
@@ -75,11 +75,11 @@ async function manifest(): Promise<Manifest> {
     return JSON.parse(await readFile(join(root, "package.json"), "utf8")) as Manifest;
 }
 
-/** The ends of the range that the package itself asks for; npm alone would take one that fits the Node.js it runs on. */
+/** The ends of the range that the package itself asks for. */
 export async function sdkVersion(toolbox: Toolbox, sdk: Sdk): Promise<string> {
     const range = (await manifest()).peerDependencies["@pulumi/pulumi"];
     if (sdk === "newest") return toolbox.newest("@pulumi/pulumi", range);
-    const oldest = /^>=(?<version>[\d.]+) /.exec(range)?.groups?.["version"];
+    const oldest = /^\^(?<version>[\d.]+)$/.exec(range)?.groups?.["version"];
     if (oldest === undefined) throw new Error(`no lower end in the range ${range}`);
     return oldest;
 }

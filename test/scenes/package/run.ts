@@ -9,7 +9,6 @@ import { FAST_START_ENV } from "../../world/support/engine";
 
 /** What the dynamic provider process ran on. */
 export interface Witness {
-    readonly node: string;
     readonly script: string;
     readonly provider: string;
 }
@@ -17,7 +16,6 @@ export interface Witness {
 /** What `drive.cjs` answers. */
 interface Seen {
     readonly sdk: string;
-    readonly node: string;
     readonly texts: readonly { readonly name: string; readonly text: string }[];
     readonly outputs: Readonly<Record<string, unknown>>;
     readonly up: Changes;
@@ -84,7 +82,7 @@ async function drive(sim: Simulation, place: Place): Promise<FormRun> {
     }
 }
 
-async function taskOf(sim: Simulation, { pulumi, toolbox, project, form, stack }: Place, witness: string) {
+async function taskOf(sim: Simulation, { pulumi, project, stack }: Place, witness: string) {
     const workDir = join(stack, "work");
     await mkdir(workDir);
     const { host, port, privateKey } = sim.bastion;
@@ -109,7 +107,7 @@ async function taskOf(sim: Simulation, { pulumi, toolbox, project, form, stack }
             PULUMI_SKIP_UPDATE_CHECK: "true",
             PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
             // The script that starts dynamic providers is looked for on PATH, and runs the `node` that is there.
-            PATH: pathWith(toolbox.node(form.node), join(project, "node_modules/@pulumi/pulumi/package.json")),
+            PATH: pathWith(process.execPath, join(project, "node_modules/@pulumi/pulumi/package.json")),
             NODE_OPTIONS: `--require ${join(project, "witness.cjs")}`,
             PULUMI_MKE_WITNESS: witness,
         },
@@ -125,15 +123,12 @@ class Driver {
     private printed = "";
 
     constructor({ toolbox, project, form }: Place) {
-        const node = toolbox.node(form.node);
-        this.child = spawn(node, COMMANDS[form.language], {
+        this.child = spawn(process.execPath, COMMANDS[form.language], {
             cwd: project,
-            // Node.js 22 and later keep compiled code there.
             env: {
                 ...process.env,
                 ...FAST_START_ENV,
                 NODE_COMPILE_CACHE: join(toolbox.folder, "compiled"),
-                PATH: pathWith(node),
             },
             stdio: ["ignore", "pipe", "pipe", "ipc"],
         });

@@ -4,12 +4,11 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { root } from "../../world/support/root";
-import { DIMENSIONS, type NodeVersion } from "./forms";
 
 const run = promisify(execFile);
 const LIMIT = 600_000;
 
-/** What forms are made with: Node.js in several versions, package managers, and the packed package; in a folder that goes away. */
+/** What forms are made with: package managers and the packed package; in a folder that goes away. */
 export class Toolbox {
     private constructor(
         readonly folder: string,
@@ -29,10 +28,6 @@ export class Toolbox {
             await rm(folder, { recursive: true, force: true });
             throw error;
         }
-    }
-
-    node(version: NodeVersion): string {
-        return join(this.folder, "tools", "node_modules", `node${version}`, "bin", "node");
     }
 
     /** The newest release in that range. */
@@ -70,16 +65,9 @@ export class Toolbox {
     }
 }
 
-/** The npm package `node` is Node.js itself, brought by its install script. */
 async function installTools(folder: string): Promise<void> {
-    const nodes = DIMENSIONS.node.map((version) => `node${version}@npm:node@${version}`);
     await writeFile(join(folder, "package.json"), JSON.stringify({ private: true }));
-    await command(
-        "npm",
-        ["install", "--prefer-offline", "pnpm@10", "@yarnpkg/cli-dist@4", ...nodes],
-        folder,
-        process.env,
-    );
+    await command("npm", ["install", "--prefer-offline", "pnpm@10", "@yarnpkg/cli-dist@4"], folder, process.env);
 }
 
 /** `dist` is fresh: `npm run test:package` builds it. */

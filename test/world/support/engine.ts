@@ -56,7 +56,7 @@ export interface EngineOptions {
 }
 
 /**
- * Makes the CLI collect garbage less often, and keeps Node.js 20 from parsing extra CA certificates at every start.
+ * Makes the CLI collect garbage less often, and keeps Node.js from reading extra CA certificates at every start.
  * Simulated clusters have their own CAs.
  */
 export const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
@@ -257,7 +257,7 @@ export class Engine {
     }
 
     /**
-     * Runs `action` and asserts that the program ran. If the SDK's first call to the engine is UNAVAILABLE, SDK 3.248
+     * Runs `action` and asserts that the program ran. If the SDK's first call to the engine is UNAVAILABLE, the SDK
      * reports a program without resources, and the engine deletes all resources without an error.
      */
     private async withProgram<T>(program: PulumiFn, action: () => Promise<T>): Promise<T> {

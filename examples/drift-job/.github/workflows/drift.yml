@@ -7,8 +7,8 @@ jobs:
     # One that reaches port 22 of every host, and that runs no pull requests.
     runs-on: [self-hosted, prod]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
         with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }

@@ -41,8 +41,8 @@ jobs:
     steps:
       # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
       - run: echo "PULUMI_HOME=$RUNNER_TEMP/pulumi" >>"$GITHUB_ENV"
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
         with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }
@@ -64,10 +64,10 @@ jobs:
     steps:
       # The CLI saves its token in PULUMI_HOME. GitHub empties the temporary directory after each job.
       - run: echo "PULUMI_HOME=$RUNNER_TEMP/pulumi" >>"$GITHUB_ENV"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         # The newest commit, also when an old run is repeated: its program would erase the nodes added since.
         with: { ref: main }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }

@@ -10,8 +10,8 @@ jobs:
     # Ephemeral runners that run no other kind of job. They must reach port 22 of every host.
     runs-on: [self-hosted, preview]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
         with: { node-version: 26, cache: npm }
       - uses: pulumi/actions@v6
         with: { pulumi-version: 3.274.1 }

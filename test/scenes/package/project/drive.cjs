@@ -33,7 +33,6 @@ async function run({ cli, config, ...workspace }) {
     const destroy = await stack.destroy({ onOutput });
     return {
         sdk: version,
-        node: process.version,
         texts,
         outputs: Object.fromEntries(Object.entries(up.outputs).map(([name, { value }]) => [name, value])),
         up: up.summary.resourceChanges,

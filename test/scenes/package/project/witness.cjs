@@ -6,6 +6,6 @@ const { appendFileSync, realpathSync } = require("node:fs");
 const [, script = ""] = process.argv;
 if (script.replaceAll("\\", "/").includes("/cmd/dynamic-provider")) {
     const resolved = require.resolve("pulumi-mke/provider", { paths: [process.cwd()] });
-    const seen = { node: process.version, script, provider: realpathSync(resolved) };
+    const seen = { script, provider: realpathSync(resolved) };
     appendFileSync(process.env.PULUMI_MKE_WITNESS, `${JSON.stringify(seen)}\n`);
 }
