@@ -33,9 +33,7 @@ export async function findPendingDependencies(
 }
 
 function isPending(resource: pulumi.Resource): Promise<boolean> {
-    const result = isPendingByResource.get(resource) ?? hasId(resource).then((has) => !has);
-    isPendingByResource.set(resource, result);
-    return result;
+    return isPendingByResource.getOrInsertComputed(resource, () => hasId(resource).then((has) => !has));
 }
 
 async function hasId(resource: pulumi.Resource): Promise<boolean> {

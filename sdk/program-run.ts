@@ -8,10 +8,5 @@ const NO_ENGINE_KEY = {};
  */
 export function oncePerRun<T extends object>(create: () => T): () => T {
     const valuesByRun = new WeakMap<object, T>();
-    return () => {
-        const run = sdk.runtime.getMonitor() ?? NO_ENGINE_KEY;
-        const value = valuesByRun.get(run) ?? create();
-        valuesByRun.set(run, value);
-        return value;
-    };
+    return () => valuesByRun.getOrInsertComputed(sdk.runtime.getMonitor() ?? NO_ENGINE_KEY, create);
 }

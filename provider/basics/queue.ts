@@ -119,8 +119,7 @@ export class NamedQueues {
         onWait: (ahead: number) => void,
         action: () => Promise<T>,
     ): Promise<T> {
-        const queue = this.queuesByName.get(name) ?? new Queue(Infinity);
-        this.queuesByName.set(name, queue);
+        const queue = this.queuesByName.getOrInsertComputed(name, () => new Queue(Infinity));
         try {
             return await queue.run(action, { maxActive, onWait });
         } finally {

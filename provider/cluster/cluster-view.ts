@@ -86,8 +86,10 @@ async function readClusterOnce(
             host: helperController.address,
             what: "no response in time",
         });
-    const batcher = batchedReads.get(kube) ?? new ReadBatcher((batch) => readSnapshot(connection, batch));
-    batchedReads.set(kube, batcher);
+    const batcher = batchedReads.getOrInsertComputed(
+        kube,
+        () => new ReadBatcher((batch) => readSnapshot(connection, batch)),
+    );
     const readDeadline = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
     try {
         const { members, memberProbes, ...otherFacts } = await awaitWithDeadline(

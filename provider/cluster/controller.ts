@@ -195,9 +195,7 @@ export async function openController(
         caFingerprint: caFingerprint(credentials.ca),
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
-            const client = clientsByAddress.get(key) ?? openKubeClient(address, { timeout });
-            clientsByAddress.set(key, client);
-            return client;
+            return clientsByAddress.getOrInsertComputed(key, () => openKubeClient(address, { timeout }));
         },
         etcdAt: (otherHost, timeout) => clients.etcd(otherHost, etcdCredentials, { timeout }),
         isStillValid: ({ machineId, status }) =>

@@ -29,10 +29,9 @@ export async function copyFromHelper(
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
     copy: (file: HelperFile) => Promise<void>,
 ): Promise<void> {
-    const downloads = downloadsByHelper.get(helper) ?? new Map<string, SharedDownload>();
-    downloadsByHelper.set(helper, downloads);
-    const download = downloads.get(path) ?? { file: startDownload(helper, path, stage, deadline), refCount: 0 };
-    downloads.set(path, download);
+    const downloads = downloadsByHelper.getOrInsert(helper, new Map());
+    const start = (): SharedDownload => ({ file: startDownload(helper, path, stage, deadline), refCount: 0 });
+    const download = downloads.getOrInsertComputed(path, start);
     download.refCount += 1;
     const evictDownload = (): void => {
         if (downloads.get(path) === download) downloads.delete(path);

@@ -314,13 +314,10 @@ function getSharedController(
     openHost: HostOpener,
     clients?: ControllerClientFactory,
 ): SharedController {
-    const controllers = controllerCache.get(openHost) ?? new Map<string, SharedController>();
-    controllerCache.set(openHost, controllers);
+    const controllers = controllerCache.getOrInsert(openHost, new Map());
     const key = cacheKey(controller, paths);
     const open = (): HostView => openHost(controller.host, controller.connection);
-    const shared = controllers.get(key) ?? new SharedController(open, paths, clients);
-    controllers.set(key, shared);
-    return shared;
+    return controllers.getOrInsertComputed(key, () => new SharedController(open, paths, clients));
 }
 
 /** Requests share nothing if their credentials, host key or paths differ. */

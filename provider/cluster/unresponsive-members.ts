@@ -35,8 +35,7 @@ export async function queryMemberFailFast<T>(
     readHeartbeats: () => Promise<HeartbeatFacts>,
 ): Promise<T | "unresponsive"> {
     const { id } = member;
-    const unresponsiveMembers = unresponsiveByClient.get(kube) ?? new Map<bigint, "asking" | "idle">();
-    unresponsiveByClient.set(kube, unresponsiveMembers);
+    const unresponsiveMembers = unresponsiveByClient.getOrInsert(kube, new Map());
     const hasHeartbeatStopped = async (): Promise<boolean> =>
         heartbeatAge(member, await readHeartbeats()) >= DEAD_AFTER_MS;
     const trackInBackground = (response: Promise<T | "unresponsive">): void => {

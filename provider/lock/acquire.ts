@@ -80,9 +80,8 @@ type AttemptResult = { readonly held: HeldLease } | AcquireFailure;
 const leaseListBatchers = new WeakMap<Kube, ReadBatcher<void, readonly LeaseObject[]>>();
 
 function listLockLeases(kube: Kube): Promise<readonly LeaseObject[]> {
-    const batcher = leaseListBatchers.get(kube) ?? new ReadBatcher(() => kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR));
-    leaseListBatchers.set(kube, batcher);
-    return batcher.read();
+    const list = (): Promise<readonly LeaseObject[]> => kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
+    return leaseListBatchers.getOrInsertComputed(kube, () => new ReadBatcher(list)).read();
 }
 
 /** Polls until the lock is taken. Throws on a timeout, or if a stale Lease blocks it and may not be taken over. */

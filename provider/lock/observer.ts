@@ -88,8 +88,7 @@ export class LeaseObserver {
     private firstSighting(lease: LeaseObject, version: string): number {
         const now = this.clock.monotonic();
         if (isHeldByThisProcess(lease) || !belongToSameStack(lease.holder, this.options.holder)) return now;
-        const sightings = earlierRunSightings.get(this.clock) ?? new Map<string, Omit<Observation, "wasRenewed">>();
-        earlierRunSightings.set(this.clock, sightings);
+        const sightings = earlierRunSightings.getOrInsert(this.clock, new Map());
         const earlier = sightings.get(lease.uid);
         if (earlier?.version === version) return earlier.firstSeenAt;
         sightings.set(lease.uid, { version, firstSeenAt: now });

@@ -40,11 +40,8 @@ type Finding = Traces | "busy" | undefined;
 const tracesByRun = new WeakMap<Run, Map<string | undefined, Promise<Finding>>>();
 
 function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
-    const byCluster = tracesByRun.get(run) ?? new Map<string | undefined, Promise<Finding>>();
-    tracesByRun.set(run, byCluster);
-    const traces = byCluster.get(olds.clusterId) ?? readTraces(run, olds);
-    byCluster.set(olds.clusterId, traces);
-    return traces;
+    const byCluster = tracesByRun.getOrInsert(run, new Map());
+    return byCluster.getOrInsertComputed(olds.clusterId, () => readTraces(run, olds));
 }
 
 async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {

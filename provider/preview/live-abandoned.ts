@@ -61,15 +61,12 @@ async function findJoins(run: Run, { inputs, clusterId: storedId }: NextChange):
     if ("unreadable" in stored || stored.nodes.length + stored.pendingCreates.length === 0) return undefined;
     // The `diff` of a stored node has tried, through the stored controllers. A killed run may have replaced those.
     if (storedId !== undefined && stored.pendingCreates.length === 0) return undefined;
-    const searches = searchesByRun.get(run) ?? new Map<string, Promise<UnstoredJoins | undefined>>();
-    searchesByRun.set(run, searches);
+    const searches = searchesByRun.getOrInsert(run, new Map());
     const search = (): Promise<UnstoredJoins> =>
         withClusterFacts(run, inputs, ({ helperController }, { kube }) =>
             readUnstoredJoins(run, { ...helperController, owner: inputs.owner }, kube, { mayRunBesideUpdate: true }),
         );
-    const joins = searches.get(hosts.join()) ?? bestEffort(search());
-    searches.set(hosts.join(), joins);
-    return joins;
+    return searches.getOrInsertComputed(hosts.join(), () => bestEffort(search()));
 }
 
 async function previewRemoval(

@@ -33,10 +33,9 @@ export class KnownOutputs {
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */
     remember(outs: NodeOutputs, { isResult }: { readonly isResult: boolean }): void {
         const [key, machineId = ""] = [keyOf(outs.clusterId, outs.nodeName), outs.machineId];
-        const machines = this.byName.get(key) ?? new Map<string, KnownEntry>();
+        const machines = this.byName.getOrInsert(key, new Map());
         const known = machines.get(machineId) ?? { outs, wasStored: false };
         machines.set(machineId, isResult ? { ...known, outs } : { ...known, wasStored: true });
-        this.byName.set(key, machines);
     }
 
     announcedFor(token: string | undefined): Announced {

@@ -75,9 +75,7 @@ export class ReplacementTurns {
 
     /** Runs the successor's preflight check once per resource, so that `diff` and `delete` share the result. */
     checkOnce(node: NodeResourceId, check: () => Promise<ReplacementTurn>): Promise<ReplacementTurn> {
-        const result = this.checks.get(resourceKeyOf(node)) ?? check();
-        this.checks.set(resourceKeyOf(node), result);
-        return result;
+        return this.checks.getOrInsertComputed(resourceKeyOf(node), check);
     }
 
     /** Resolves when the queue would admit the node. Rejects if a failure has stopped the queue. */

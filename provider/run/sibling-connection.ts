@@ -52,10 +52,9 @@ export function withBorrowedAccess<T extends ControllerAddress & Partial<Pick<No
 const isLenderByInputs = new WeakMap<RawObject, boolean>();
 
 function isLender(inputs: RawObject): boolean {
-    const result =
-        isLenderByInputs.get(inputs) ?? hostEntriesOf(inputs).some(({ connection }) => hasAccessToLend(connection));
-    isLenderByInputs.set(inputs, result);
-    return result;
+    return isLenderByInputs.getOrInsertComputed(inputs, () =>
+        hostEntriesOf(inputs).some(({ connection }) => hasAccessToLend(connection)),
+    );
 }
 
 /** A node's own inputs, followed by the controllers that it lists. */

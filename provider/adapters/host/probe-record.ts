@@ -92,9 +92,7 @@ export class ProbeRecord {
             const key = line.slice(0, Math.max(0, tabIndex));
             if (!Object.hasOwn(KEY_CARDINALITY, key))
                 throw record.malformedOutputError(`the line "${line.slice(0, 60)}"`);
-            const keyValues = values.get(key) ?? [];
-            keyValues.push(line.slice(tabIndex + 1));
-            values.set(key, keyValues);
+            values.getOrInsert(key, []).push(line.slice(tabIndex + 1));
         }
         for (const key of KEYS) {
             const cardinality = KEY_CARDINALITY[key];

@@ -29,18 +29,12 @@ const bodyCache = new Map<ScriptName, string>();
  * script if the host is no longer the machine that the operation was planned for.
  */
 export function buildScriptBody(name: ScriptName): string {
-    const cached = bodyCache.get(name);
-    if (cached !== undefined) return cached;
-    const libraries = (LIBRARIES[name] ?? []).map(loadScript);
-    const body = [loadScript("prelude"), "on_machine", ...libraries, loadScript(name)].join("\n");
-    bodyCache.set(name, body);
-    return body;
+    return bodyCache.getOrInsertComputed(name, () => {
+        const libraries = (LIBRARIES[name] ?? []).map(loadScript);
+        return [loadScript("prelude"), "on_machine", ...libraries, loadScript(name)].join("\n");
+    });
 }
 
 export function loadScript(name: string): string {
-    const cached = cache.get(name);
-    if (cached !== undefined) return cached;
-    const text = readFileSync(join(__dirname, "scripts", `${name}.sh`), "utf8");
-    cache.set(name, text);
-    return text;
+    return cache.getOrInsertComputed(name, () => readFileSync(join(__dirname, "scripts", `${name}.sh`), "utf8"));
 }

@@ -42,8 +42,7 @@ const K0S_PKI =
 export function referencesIn(config: unknown): FileReference[] {
     const referencesByPath = new Map<string, FileReference>();
     collectReferences(config, "", (reference) => {
-        const key = JSON.stringify([reference.path, reference.profile]);
-        if (!referencesByPath.has(key)) referencesByPath.set(key, reference);
+        referencesByPath.getOrInsert(JSON.stringify([reference.path, reference.profile]), reference);
     });
     return [...referencesByPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }

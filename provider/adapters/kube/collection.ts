@@ -125,11 +125,7 @@ export class Collection<T> {
 /** The collections of one kind, such as one for each namespace, by path. */
 export function collectionsOf<T>(requester: KubeRequester, parse: Parse<T>): (path: string) => Collection<T> {
     const byPath = new Map<string, Collection<T>>();
-    return (path) => {
-        const collection = byPath.get(path) ?? new Collection(requester, path, parse);
-        byPath.set(path, collection);
-        return collection;
-    };
+    return (path) => byPath.getOrInsertComputed(path, () => new Collection(requester, path, parse));
 }
 
 function applyChanges<T>(view: View<T>, { version, byKey: changed }: Changes<T>): View<T> {

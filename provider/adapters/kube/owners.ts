@@ -54,8 +54,7 @@ export class OwnerClient {
     async controllerOf(owner: WorkloadOwner): Promise<WorkloadOwner | undefined> {
         const [key, kindKey] = [keyOf(owner), keyOf({ ...owner, name: "" })];
         if (this.controllers.has(key)) return this.controllers.get(key);
-        const kind = this.kinds.get(kindKey) ?? { reads: 0 };
-        this.kinds.set(kindKey, kind);
+        const kind = this.kinds.getOrInsert(kindKey, { reads: 0 });
         kind.reads += 1;
         // Whatever a failed list omits is read singly.
         if (kind.reads > MAX_SINGLE_READS)

@@ -13,14 +13,12 @@ const checksumCache = new Map<string, Promise<string>>();
  */
 export function sha256OfFile(path: string): Promise<string> {
     const { size, mtimeMs } = statSync(path);
-    const key = `${resolve(path)} ${size} ${mtimeMs}`;
-    const cached = checksumCache.get(key);
-    if (cached !== undefined) return cached;
-    const checksum = hashFile(path);
-    checksumCache.set(key, checksum);
-    // Do not cache a failure.
-    checksum.catch(() => checksumCache.delete(key));
-    return checksum;
+    return checksumCache.getOrInsertComputed(`${resolve(path)} ${size} ${mtimeMs}`, (key) => {
+        const checksum = hashFile(path);
+        // Do not cache a failure.
+        checksum.catch(() => checksumCache.delete(key));
+        return checksum;
+    });
 }
 
 async function hashFile(path: string): Promise<string> {

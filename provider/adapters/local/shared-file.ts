@@ -56,8 +56,7 @@ export async function withSharedFile<T>(
     stage: string,
     use: (file: { readonly size: number; readonly content: Readable }) => Promise<T>,
 ): Promise<T> {
-    const file = openFiles.get(path) ?? openFile(path, stage);
-    openFiles.set(path, file);
+    const file = openFiles.getOrInsertComputed(path, () => openFile(path, stage));
     file.readerCount += 1;
     try {
         const { size } = await (await file.handle).stat();

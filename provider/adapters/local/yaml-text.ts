@@ -108,17 +108,16 @@ const pairIndexes = new WeakMap<YAMLMap, ReadonlyMap<unknown, Pair>>();
 
 /** The entries of a map by key, merged entries included. */
 function indexPairsByKey(map: YAMLMap): ReadonlyMap<unknown, Pair> {
-    const cached = pairIndexes.get(map);
-    if (cached !== undefined) return cached;
-    const mergedMaps = map.items
-        .filter(({ key }) => isMergeKey(key))
-        .flatMap(({ value }) => mergeSources(value))
-        .filter(isMap);
-    // The last entry for a key wins. In `<<: [*a, *b]`, `a` overrides `b`, and the map's own keys override both.
-    const pairs = new Map(mergedMaps.reverse().flatMap((mergedMap) => [...indexPairsByKey(mergedMap)]));
-    for (const pair of map.items) if (isScalar(pair.key)) pairs.set(pair.key.value, pair);
-    pairIndexes.set(map, pairs);
-    return pairs;
+    return pairIndexes.getOrInsertComputed(map, () => {
+        const mergedMaps = map.items
+            .filter(({ key }) => isMergeKey(key))
+            .flatMap(({ value }) => mergeSources(value))
+            .filter(isMap);
+        // The last entry for a key wins. In `<<: [*a, *b]`, `a` overrides `b`, and the map's own keys override both.
+        const pairs = new Map(mergedMaps.reverse().flatMap((mergedMap) => [...indexPairsByKey(mergedMap)]));
+        for (const pair of map.items) if (isScalar(pair.key)) pairs.set(pair.key.value, pair);
+        return pairs;
+    });
 }
 
 function startOffsetOf(node: unknown): number | undefined {

@@ -177,11 +177,10 @@ export class SshPool {
         proxy: ProxyConnection | undefined,
     ): CommandTunnel {
         const key = poolKey(host, sshSettings, proxy);
-        const tunnel =
-            this.tunnelsByKey.get(key) ??
-            new CommandTunnel(host, () => this.createConnections(host, sshSettings, proxy));
-        this.tunnelsByKey.set(key, tunnel);
-        return tunnel;
+        return this.tunnelsByKey.getOrInsertComputed(
+            key,
+            () => new CommandTunnel(host, () => this.createConnections(host, sshSettings, proxy)),
+        );
     }
 
     private getOrCreateConnections(
@@ -190,9 +189,7 @@ export class SshPool {
         proxy: ProxyConnection | undefined,
     ): SharedConnections {
         const key = poolKey(host, sshSettings, proxy);
-        const connections = this.connectionsByKey.get(key) ?? this.createConnections(host, sshSettings, proxy);
-        this.connectionsByKey.set(key, connections);
-        return connections;
+        return this.connectionsByKey.getOrInsertComputed(key, () => this.createConnections(host, sshSettings, proxy));
     }
 
     private createConnections(
@@ -201,7 +198,7 @@ export class SshPool {
         proxy: ProxyConnection | undefined,
     ): SharedConnections {
         const { port = SSH_DEFAULTS.port } = sshSettings;
-        const dialQueue = this.getDialQueue(host, port);
+        const dialQueue = this.dialQueues.getOrInsertComputed(`${host} ${port}`, () => new Queue(MAX_CONCURRENT_DIALS));
         if (proxy === undefined)
             return new SharedConnections({ host, sshSettings, openViaBastion: undefined, dialQueue });
         const openViaBastion = (deadline: Deadline): Promise<Duplex> =>
@@ -209,13 +206,6 @@ export class SshPool {
                 .forward(host, port, deadline)
                 .catch(throwBastionError);
         return new SharedConnections({ host, sshSettings, openViaBastion, dialQueue });
-    }
-
-    private getDialQueue(host: string, port: number): Queue {
-        const key = `${host} ${port}`;
-        const dialQueue = this.dialQueues.get(key) ?? new Queue(MAX_CONCURRENT_DIALS);
-        this.dialQueues.set(key, dialQueue);
-        return dialQueue;
     }
 }
 

@@ -14,9 +14,7 @@ const parsedKeyCache = new Map<string, KeyParseResult>();
 /** Parses a private key in OpenSSH, PEM (PKCS#1, SEC 1, PKCS#8) or PuTTY version 2 format. */
 export function readPrivateKey(text: string, passphrase: string | undefined): KeyParseResult {
     const cacheKey = passphrase === undefined ? text : JSON.stringify([text, passphrase]);
-    const result = parsedKeyCache.get(cacheKey) ?? parseUncached(text, passphrase);
-    parsedKeyCache.set(cacheKey, result);
-    return result;
+    return parsedKeyCache.getOrInsertComputed(cacheKey, () => parseUncached(text, passphrase));
 }
 
 function parseUncached(text: string, passphrase: string | undefined): KeyParseResult {

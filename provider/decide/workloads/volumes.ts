@@ -41,9 +41,7 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
 const selectableByNode = new WeakMap<NodePlacement, Readonly<Record<string, string>>>();
 
 function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
-    const selectable = selectableByNode.get(node) ?? { ...node.labels, "metadata.name": node.name };
-    selectableByNode.set(node, selectable);
-    return selectable;
+    return selectableByNode.getOrInsertComputed(node, () => ({ ...node.labels, "metadata.name": node.name }));
 }
 
 /** True if the Node meets all requirements of one term. */

@@ -12,7 +12,7 @@ export class UnresponsiveHosts {
 
     /** `attemptStartedAt` is the value of `performance.now()` when the failed connection attempt began. */
     markUnresponsive(host: string, attemptStartedAt: number): void {
-        if (!this.has(host)) this.unresponsiveSince.set(normalizeAddress(host), attemptStartedAt);
+        this.unresponsiveSince.getOrInsert(normalizeAddress(host), attemptStartedAt);
     }
 
     markResponsive(host: string): void {

@@ -4,7 +4,6 @@ const indexCache = new WeakMap<readonly NodeObject[], ReadonlyMap<string, NodeOb
 
 /** Finds a Node by name. The index is cached per list, because a thousand resources may each search the same list. */
 export function findNodeByName(nodes: readonly NodeObject[], name: string | undefined): NodeObject | undefined {
-    const byName = indexCache.get(nodes) ?? new Map(nodes.map((node) => [node.name, node]));
-    indexCache.set(nodes, byName);
+    const byName = indexCache.getOrInsertComputed(nodes, () => new Map(nodes.map((node) => [node.name, node])));
     return name === undefined ? undefined : byName.get(name);
 }

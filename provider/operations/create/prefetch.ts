@@ -180,9 +180,7 @@ export class Prefetch {
     }
 
     private filesOf(inputs: NodeInputs): PrefetchedFiles {
-        const files = this.node.run.prefetched.get(resourceKeyOf(inputs)) ?? {};
-        this.node.run.prefetched.set(resourceKeyOf(inputs), files);
-        return files;
+        return this.node.run.prefetched.getOrInsert(resourceKeyOf(inputs), {});
     }
 
     private async discardFiles(key: string): Promise<void> {

@@ -23,8 +23,7 @@ const nodesByState = new WeakMap<StackState, StoredNodes>();
 export async function readStoredNodes(run: Run, owner: string): Promise<StoredNodes | UnreadableState> {
     const state = await readStackState(run, owner);
     if ("unreadable" in state) return state;
-    const stored = nodesByState.get(state) ?? listStoredNodes(state);
-    nodesByState.set(state, stored);
+    const stored = nodesByState.getOrInsertComputed(state, () => listStoredNodes(state));
     // A stack of the same name may exist on another backend.
     const isOtherStack = stored.nodes.length === 0 && run.program.hasStoredNodes;
     return isOtherStack ? { unreadable: "`pulumi stack export` does not show the nodes of this run" } : stored;

@@ -104,8 +104,7 @@ export function readUnstoredJoins(
     { mayRunBesideUpdate = false } = {},
 ): Promise<UnstoredJoins> {
     const { owner, clusterId } = subject;
-    const byCluster = joinsByRun.get(run) ?? new Map<string, Promise<UnstoredJoins>>();
-    joinsByRun.set(run, byCluster);
+    const byCluster = joinsByRun.getOrInsert(run, new Map());
     const read = async (): Promise<UnstoredJoins> => {
         const stored = await readStoredNodes(run, owner);
         const running = "locks" in source ? source : await readRunning(source, stored, mayRunBesideUpdate && owner);
@@ -119,10 +118,11 @@ export function readUnstoredJoins(
         const undeleted = running === undefined ? [] : listUndeleted(nodes).flatMap(({ token }) => token ?? []);
         return new UnstoredJoins(run, clusterId, nodes, joins ?? [], new Set(undeleted));
     };
-    const joins = byCluster.get(clusterId) ?? read();
-    if (!byCluster.has(clusterId)) joins.catch(() => byCluster.delete(clusterId));
-    byCluster.set(clusterId, joins);
-    return joins;
+    return byCluster.getOrInsertComputed(clusterId, () => {
+        const joins = read();
+        joins.catch(() => byCluster.delete(clusterId));
+        return joins;
+    });
 }
 
 /** Undefined if an update of `watchedOwner`'s stack is running. */

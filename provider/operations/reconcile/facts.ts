@@ -131,8 +131,9 @@ async function withEffects(
     situation: Situation,
     snapshot: ClusterFacts,
 ): Promise<Situation> {
-    const effects = effectsBySnapshot.get(snapshot) ?? findEffects(recordsOf(cluster.kube, snapshot));
-    effectsBySnapshot.set(snapshot, effects);
+    const effects = effectsBySnapshot.getOrInsertComputed(snapshot, () =>
+        findEffects(recordsOf(cluster.kube, snapshot)),
+    );
     effects.catch(() => effectsBySnapshot.delete(snapshot));
     const node = { ...situation, role: inputs.role };
     return { ...situation, effects: (await effects).filter((effect) => isEffectOn(node, effect)) };

@@ -37,10 +37,7 @@ export function supplyHostKeys(run: Run, nodes: readonly PinnedNode[]): (address
 
 /** Opens the hosts of other nodes. The operations of a run share a controller only if they pass the same function. */
 export function pinnedOpenerOf(run: Run): HostOpener {
-    const opener: HostOpener =
-        openersByRun.get(run) ?? ((host, connection) => openHost(host, connection, pinnedKeyAt(run, host)));
-    openersByRun.set(run, opener);
-    return opener;
+    return openersByRun.getOrInsert(run, (host, connection) => openHost(host, connection, pinnedKeyAt(run, host)));
 }
 
 /** The fingerprint that the host at this address must present, if the stack has a node there. */

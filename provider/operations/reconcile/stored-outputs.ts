@@ -14,9 +14,7 @@ const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();
 
 /** The state of `owner`'s stack. One export serves the whole run, which warns once if it fails. */
 export function readStackState(run: Run, owner: string): Promise<StackState | UnreadableState> {
-    const state = statesByRun.get(run) ?? exportOrWarn(run, owner);
-    statesByRun.set(run, state);
-    return state;
+    return statesByRun.getOrInsertComputed(run, () => exportOrWarn(run, owner));
 }
 
 /** Logs on the row of `owner`'s stack, for a subject that has no resource. Each line begins with `name`. */

@@ -28,17 +28,14 @@ const resultsByRun = new WeakMap<Run, Map<string, Promise<WipedNode | undefined>
 export async function withWipedNodes(caller: Caller, cluster: ClusterFacts): Promise<ClusterFacts> {
     const { run, inputs } = caller;
     const { clusterId } = cluster.helperController;
-    const results = resultsByRun.get(run) ?? new Map<string, Promise<WipedNode | undefined>>();
-    resultsByRun.set(run, results);
+    const results = resultsByRun.getOrInsert(run, new Map());
     const down = listKeptDownNodes(cluster, inputs.owner, run.departures(clusterId));
     const findings = await Promise.all(
         down.map((node) => {
             const stored = findStoredOutputs(run, clusterId, node);
             // Once Pulumi has shown the node's own credentials, they get a try too.
             const key = [clusterId, node.owner, node.memberId, stored !== undefined].join();
-            const result = results.get(key) ?? probeDownNode(caller, clusterId, node, stored);
-            results.set(key, result);
-            return result;
+            return results.getOrInsertComputed(key, () => probeDownNode(caller, clusterId, node, stored));
         }),
     );
     const wipedNodes = findings.filter((node) => node !== undefined);

@@ -15,8 +15,7 @@ const groupsBySnapshot = new WeakMap<ClusterFacts, readonly NodeObject[]>();
 
 /** Adds the facts that `nodesThatCount` needs, if the cluster has workers that no stack manages. */
 export async function withWorkerGroup({ run, inputs, cluster }: Session, facts: ClusterFacts): Promise<ClusterFacts> {
-    const group = groupsBySnapshot.get(facts) ?? unmanagedWorkers(facts);
-    groupsBySnapshot.set(facts, group);
+    const group = groupsBySnapshot.getOrInsertComputed(facts, () => unmanagedWorkers(facts));
     if (group.length === 0) return facts;
     const runStartedAt = cluster.kube.now() - (performance.now() - run.startedAt);
     const isAnySilent = group.some((node) => !hasHeartbeat(node, facts));

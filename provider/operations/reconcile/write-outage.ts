@@ -43,8 +43,7 @@ async function endOutages(node: ManagedNode, cluster: ClusterConnection | undefi
     const { run, inputs } = node;
     const clusterId = cluster?.helperControllerFacts.clusterId ?? clusterPinsOf(node).clusterId;
     if (clusterId === undefined) return [];
-    const checks = checksByRun.get(run) ?? new Map<string, Promise<EndedOutage | undefined>>();
-    checksByRun.set(run, checks);
+    const checks = checksByRun.getOrInsert(run, new Map());
     const controllers = [...(inputs.role === "worker" ? [] : [inputs]), ...listHelperCandidates(node, clusterId)];
     let suspicion: Promise<boolean> | undefined;
     const open = async (address: string): Promise<InstallContext | undefined> => {
@@ -56,8 +55,7 @@ async function endOutages(node: ManagedNode, cluster: ClusterConnection | undefi
         const host = (await suspicion) ? await open(address) : undefined;
         return host && bestEffort(restoreIfFailing(host, cluster, open));
     };
-    for (const { host } of controllers) if (!checks.has(host)) checks.set(host, check(host));
-    const outages = await Promise.all(controllers.flatMap(({ host }) => checks.get(host) ?? []));
+    const outages = await Promise.all(controllers.map(({ host }) => checks.getOrInsertComputed(host, check)));
     return outages.filter((outage) => outage !== undefined);
 }
 

@@ -47,8 +47,7 @@ export async function findFileReferences(
             .map(({ path }) => path);
         for (const reference of unvisited) {
             const { path, use } = reference;
-            if (!referencesByPath.has(path) && (use === "input" || files.includes(path)))
-                referencesByPath.set(path, reference);
+            if (use === "input" || files.includes(path)) referencesByPath.getOrInsert(path, reference);
         }
         const nestedReferences = await Promise.all(
             files.map(async (path) => findNestedFileReferences(path, await readContent(path))),

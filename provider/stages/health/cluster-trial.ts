@@ -314,8 +314,9 @@ function watchCluster(
         seenStates.add(state);
         for (const { name, timeoutSeconds } of rollouts) {
             if (timeoutSeconds === undefined || !(name in harm)) continue;
-            const own = chartDeadlines.get(name) ?? Deadline.after(timeoutSeconds * 1000 + CHART_MARGIN);
-            chartDeadlines.set(name, own);
+            const own = chartDeadlines.getOrInsertComputed(name, () =>
+                Deadline.after(timeoutSeconds * 1000 + CHART_MARGIN),
+            );
             // Extend in small steps, so that a chart that fails early is not given its whole timeout.
             if (!own.expired) deadline.extendTo(CHART_MARGIN);
         }

@@ -103,9 +103,7 @@ function testExistingNode(worker: HostOperation, node: NodeObject): Promise<Node
     };
     // A test that ran out of the stage's time would excuse the worker.
     const wait = { stage: STAGE, deadline: Deadline.after(2 * GLITCH_MS) };
-    const test =
-        runningTests.get(node.uid) ??
-        measureNetwork(subject, node, wait, GLITCH_MS).finally(() => runningTests.delete(node.uid));
-    runningTests.set(node.uid, test);
-    return test;
+    return runningTests.getOrInsertComputed(node.uid, () =>
+        measureNetwork(subject, node, wait, GLITCH_MS).finally(() => runningTests.delete(node.uid)),
+    );
 }

@@ -25,8 +25,9 @@ export class ManifestContents {
         for (const [name, file] of Object.entries(manifestsAmong(files, dataDir))) {
             const sha256 = (checksums[name] = await sha256OfInput(`${manifestsDirectory(dataDir)}/${name}`, file));
             const { source, content = "" } = file;
-            if (!this.readers.has(sha256))
-                this.readers.set(sha256, async () => (source === undefined ? Buffer.from(content) : readFile(source)));
+            this.readers.getOrInsert(sha256, async () =>
+                source === undefined ? Buffer.from(content) : readFile(source),
+            );
         }
         return checksums;
     }

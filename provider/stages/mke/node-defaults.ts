@@ -43,10 +43,8 @@ const mkeFactsCache = new WeakMap<Kube, Map<Role, Promise<MkeFacts | undefined>>
 
 function readMkeFactsCached(context: Context): Promise<MkeFacts | undefined> {
     const { cluster, inputs } = context;
-    const byRole = mkeFactsCache.get(cluster.kube) ?? new Map<Role, Promise<MkeFacts | undefined>>();
-    const facts = byRole.get(inputs.role) ?? readMkeFacts(context);
-    mkeFactsCache.set(cluster.kube, byRole.set(inputs.role, facts));
-    return facts;
+    const byRole = mkeFactsCache.getOrInsert(cluster.kube, new Map());
+    return byRole.getOrInsertComputed(inputs.role, () => readMkeFacts(context));
 }
 
 /** For predictions, which may use facts that the run has read earlier. Undefined if a join would get no defaults. */

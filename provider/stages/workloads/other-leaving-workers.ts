@@ -15,8 +15,7 @@ const passedNamesByRun = new WeakMap<DrainMemory, Set<string>>();
 export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) => {
     const { handover, drainMemory, clusterFacts, inputs, progress } = operation;
     if (handover?.partialDestroy === undefined) return;
-    const passedNames = passedNamesByRun.get(drainMemory) ?? new Set();
-    passedNamesByRun.set(drainMemory, passedNames);
+    const passedNames = passedNamesByRun.getOrInsert(drainMemory, new Set());
     for (const { nodeName, host, drain } of handover.partialDestroy.otherWorkers) {
         if (passedNames.has(nodeName)) continue;
         const listed = findNodeByName(clusterFacts.nodes, nodeName);
