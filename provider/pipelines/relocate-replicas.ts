@@ -123,11 +123,8 @@ async function completeMove(
 }
 
 function listReplicas(operation: Operation, record: DrainRecord): Replica[] {
-    const deletions = new Map<string, ReplicaClaim[]>();
-    for (const claim of operation.progress.volumePlan?.claimsToRecreate ?? []) {
-        const pod = `${claim.namespace}/${claim.podName}`;
-        deletions.set(pod, [...(deletions.get(pod) ?? []), claim]);
-    }
+    const toRecreate = operation.progress.volumePlan?.claimsToRecreate ?? [];
+    const deletions = Map.groupBy(toRecreate, (claim) => `${claim.namespace}/${claim.podName}`);
     const replicas: Replica[] = [
         ...plannedMovesOf(operation).map((move) => ({ claims: move.claims, move })),
         ...[...deletions.values()]

@@ -126,8 +126,7 @@ export class ReplacementTurns {
     }
 
     private addPriorityOperation(node: ReplacedResource, completion: Promise<void>): void {
-        const group = groupKeyOf(node);
-        this.priorityOperations.set(group, [...(this.priorityOperations.get(group) ?? []), completion]);
+        this.priorityOperations.getOrInsert(groupKeyOf(node), []).push(completion);
     }
 
     private async runInTurn(turn: ReplacementTurn, action: () => Promise<void>): Promise<void> {

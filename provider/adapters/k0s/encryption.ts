@@ -20,7 +20,7 @@ export function parseEncryptionKeys(text: string): EncryptionKeys {
         objectOrEmpty,
     ))
         for (const resource of asArray(resources).map(stringify))
-            keys.set(resource, [...(keys.get(resource) ?? []), ...asArray(providers).flatMap(parseProviderKeys)]);
+            keys.getOrInsert(resource, []).push(...asArray(providers).flatMap(parseProviderKeys));
     return keys;
 }
 

@@ -53,7 +53,7 @@ export class SystemClient implements KubeSystem {
         }));
         const byNode = new Map<string, SystemPod[]>();
         for (const { node, pod } of podsWithNodes)
-            if (node !== undefined && pod !== undefined) byNode.set(node, [...(byNode.get(node) ?? []), pod]);
+            if (node !== undefined && pod !== undefined) byNode.getOrInsert(node, []).push(pod);
         return byNode;
     }
 

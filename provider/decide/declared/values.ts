@@ -159,12 +159,7 @@ function listLackingTaints({ host, cluster, nodeName, inputs }: NodeFacts): stri
 }
 
 function groupByAdvice({ actualValues }: NodeFacts, names: readonly string[]): Map<string, string[]> {
-    const groups = new Map<string, string[]>();
-    for (const name of names) {
-        const advice = applyAdviceFor(name, encryptionFileOf(actualValues?.config));
-        groups.set(advice, [...(groups.get(advice) ?? []), name]);
-    }
-    return groups;
+    return Map.groupBy(names, (name) => applyAdviceFor(name, encryptionFileOf(actualValues?.config)));
 }
 
 /** No update overwrites a file that pulumi-mke did not create, or changes a fixed setting. */

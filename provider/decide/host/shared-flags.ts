@@ -63,14 +63,14 @@ function normalizedValue(flags: ReadonlyMap<string, readonly string[]>, name: st
 
 /** The values of the shared flags, by name. A hand-written unit may use `--flag value`. */
 function parseSharedFlags(args: readonly string[]): ReadonlyMap<string, readonly string[]> {
-    const valuesByName = new Map<string, readonly string[]>();
+    const valuesByName = new Map<string, string[]>();
     args.forEach((arg, index) => {
         const { name, value } = splitFlag(arg);
         const flag = SHARED_FLAGS[name];
         if (flag === undefined) return;
         const isValueInNextArg = flag.takesValue && !arg.includes("=");
         const effectiveValue = isValueInNextArg ? args[index + 1] : value;
-        if (effectiveValue !== undefined) valuesByName.set(name, [...(valuesByName.get(name) ?? []), effectiveValue]);
+        if (effectiveValue !== undefined) valuesByName.getOrInsert(name, []).push(effectiveValue);
     });
     return valuesByName;
 }

@@ -86,11 +86,7 @@ export function findShortage(
     displaced: readonly WorkloadPod[],
     rooms: readonly NodeRoom[],
 ): { readonly pods: readonly WorkloadPod[]; readonly resource?: string } | undefined {
-    const byOwner = new Map<string, WorkloadPod[]>();
-    for (const pod of displaced) {
-        const key = qualifiedName(pod.owner ?? pod);
-        byOwner.set(key, [...(byOwner.get(key) ?? []), pod]);
-    }
+    const byOwner = Map.groupBy(displaced, (pod) => qualifiedName(pod.owner ?? pod));
     for (const pods of [...byOwner.values(), ...(byOwner.size > 1 ? [displaced] : [])]) {
         const suitable = rooms.filter(({ node }) => admitsAny(node, pods));
         if (suitable.length === 0) return { pods };

@@ -47,9 +47,7 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
     constructor(nodes: readonly N[]) {
         for (const node of nodes) {
             this.byKey.set(nodeKey(node.kind, node.owner), node);
-            if (node.host === undefined) continue;
-            const address = normalizeAddress(node.host);
-            this.byAddress.set(address, [...(this.byAddress.get(address) ?? []), node]);
+            if (node.host !== undefined) this.byAddress.getOrInsert(normalizeAddress(node.host), []).push(node);
         }
         for (const node of nodes)
             if (node.formerOwner !== undefined) this.byKey.set(nodeKey(node.kind, node.formerOwner), node);

@@ -26,7 +26,7 @@ export async function claimAbandonedJoins(run: Run, olds: NodeOutputs, running: 
 }
 
 /** A pending create does not name its cluster, so each cluster is searched for it. */
-const clustersByCreate = new WeakMap<StoredNode, readonly unknown[]>();
+const clustersByCreate = new WeakMap<StoredNode, unknown[]>();
 
 /**
  * For a `diff` that could not read the cluster. The update that this drift causes looks again, with the program's
@@ -34,12 +34,12 @@ const clustersByCreate = new WeakMap<StoredNode, readonly unknown[]>();
  */
 export async function claimUncheckedJoins(run: Run, olds: NodeOutputs): Promise<Drift[]> {
     const dropped = await announceDroppedCreates(run, olds.owner);
-    const searched = (create: StoredNode): readonly unknown[] => clustersByCreate.get(create) ?? [];
+    const searched = (create: StoredNode): unknown[] => clustersByCreate.getOrInsert(create, []);
     const creates = dropped.filter(
         (create) => create.kind === "controller" && !searched(create).includes(olds.clusterId),
     );
     if (olds.status !== "ready") return [];
-    for (const create of creates) clustersByCreate.set(create, [...searched(create), olds.clusterId]);
+    for (const create of creates) searched(create).push(olds.clusterId);
     return creates.map(({ host = "its host" }) => carriedDrift({ kind: "unchecked-join", subject: host }));
 }
 
