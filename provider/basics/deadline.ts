@@ -204,10 +204,8 @@ export async function awaitWithDeadline<T>(
     promise: Promise<T>,
     onTimeout: () => Error,
 ): Promise<T> {
-    let timer: NodeJS.Timeout | undefined;
-    const expiry = new Promise<never>((_, reject) => {
-        timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
-    });
+    const { promise: expiry, reject } = Promise.withResolvers<never>();
+    const timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
     // Avoid an unhandled rejection if the promise fails after the timeout.
     promise.catch(() => undefined);
     try {

@@ -79,8 +79,7 @@ export class Queue {
     }
 
     private enqueue(maxActive: number): Waiter {
-        let grantSlot: () => void = () => undefined;
-        const slotGranted = new Promise<void>((resolve) => (grantSlot = resolve));
+        const { promise: slotGranted, resolve: grantSlot }: PromiseWithResolvers<void> = Promise.withResolvers();
         const waiter: Waiter = { maxActive, grantSlot, slotGranted };
         this.waiters.push(waiter);
         this.admitWaiters();

@@ -15,13 +15,12 @@ export async function connectToFirstUsable<T>(
     inspect: (candidate: T) => Promise<CandidateResult>,
     headStart = HEAD_START,
 ): Promise<{ connection: ClusterConnection | undefined; failures: SkippedCandidate[] }> {
-    let timer: NodeJS.Timeout | undefined;
-    const headStartOver = new Promise((resolve) => (timer = setTimeout(resolve, headStart)));
+    const { promise: headStartOver, resolve: endHeadStart } = Promise.withResolvers();
+    const timer = setTimeout(endHeadStart, headStart);
     // Indexed like `candidates`, so that the order does not depend on which attempt fails first.
     const failures: (SkippedCandidate | undefined)[] = [];
     let connection: ClusterConnection | undefined;
-    let onFound = (): void => undefined;
-    const connectionFound = new Promise<void>((resolve) => (onFound = resolve));
+    const { promise: connectionFound, resolve: onFound }: PromiseWithResolvers<void> = Promise.withResolvers();
     const attempt = async (candidate: T, index: number): Promise<void> => {
         const result = await inspect(candidate);
         if (!("connection" in result)) {

@@ -14,19 +14,17 @@ const PREFIX_BYTES = 2;
 export async function queryDns(host: HostView, server: string, name: string, deadline: Deadline): Promise<string[]> {
     const type = isIPv6(server) ? "AAAA" : "A";
     const stream = await host.connect(server, DNS_PORT, deadline);
-    let timer: NodeJS.Timeout | undefined;
-    const response = new Promise<Buffer>((resolve, reject) => {
-        let received = Buffer.alloc(0);
-        timer = setTimeout(reject, timerDelay(deadline));
-        stream
-            .on("error", reject)
-            .on("close", reject)
-            .on("data", (chunk: Buffer) => {
-                received = Buffer.concat([received, chunk]);
-                if (received.length >= PREFIX_BYTES && received.length >= PREFIX_BYTES + received.readUInt16BE())
-                    resolve(received);
-            });
-    });
+    const { promise: response, resolve, reject } = Promise.withResolvers<Buffer>();
+    let received = Buffer.alloc(0);
+    const timer = setTimeout(reject, timerDelay(deadline));
+    stream
+        .on("error", reject)
+        .on("close", reject)
+        .on("data", (chunk: Buffer) => {
+            received = Buffer.concat([received, chunk]);
+            if (received.length >= PREFIX_BYTES && received.length >= PREFIX_BYTES + received.readUInt16BE())
+                resolve(received);
+        });
     try {
         stream.write(streamEncode({ type: "query", id: 1, flags: RECURSION_DESIRED, questions: [{ type, name }] }));
         const { answers = [] } = streamDecode(await response);

@@ -253,8 +253,7 @@ export class RootShell {
         let stdoutTail = Buffer.alloc(0);
         let promptCount = 0;
         let stderrTail = "";
-        let resolveReady: () => void = () => undefined;
-        const ready = new Promise<void>((resolve) => (resolveReady = resolve));
+        const { promise: ready, resolve: resolveReady }: PromiseWithResolvers<void> = Promise.withResolvers();
         const onStdout = (chunk: Buffer): void => {
             const buffered = Buffer.concat([stdoutTail, chunk]);
             const matchIndex = buffered.indexOf(`${readyLine}\n`);

@@ -76,21 +76,19 @@ export class Relay {
         const { channel } = this.command;
         const line = new RegExp(`${this.marker} (${words.join("|")})\n`);
         this.output = "";
-        let read: () => void = () => undefined;
-        const found = new Promise<string>((resolve) => {
-            read = (): void => {
-                for (let chunk: unknown = channel.read(); Buffer.isBuffer(chunk); chunk = channel.read()) {
-                    const text = this.output + chunk.toString("latin1");
-                    const match = line.exec(text);
-                    this.output = text.slice(0, match?.index).slice(-TAIL_BYTES);
-                    if (match === null) continue;
-                    // Unlike `pause`, this leaves the stream as its next reader expects a new stream to be.
-                    channel.off("readable", read);
-                    channel.unshift(Buffer.from(text.slice(match.index + match[0].length), "latin1"));
-                    return resolve(match[1] ?? "");
-                }
-            };
-        });
+        const { promise: found, resolve } = Promise.withResolvers<string>();
+        const read = (): void => {
+            for (let chunk: unknown = channel.read(); Buffer.isBuffer(chunk); chunk = channel.read()) {
+                const text = this.output + chunk.toString("latin1");
+                const match = line.exec(text);
+                this.output = text.slice(0, match?.index).slice(-TAIL_BYTES);
+                if (match === null) continue;
+                // Unlike `pause`, this leaves the stream as its next reader expects a new stream to be.
+                channel.off("readable", read);
+                channel.unshift(Buffer.from(text.slice(match.index + match[0].length), "latin1"));
+                return resolve(match[1] ?? "");
+            }
+        };
         try {
             channel.on("readable", read);
             read();

@@ -29,16 +29,14 @@ export function waitForExit(channel: Channel): Promise<ExitStatus> {
 
 /** A promise that rejects when `abort` is called. */
 export class AbortPromise {
-    readonly promise: Promise<never>;
-    private reject: (error: MkeError) => void = () => undefined;
+    private readonly resolvers = Promise.withResolvers<never>();
+    readonly promise = this.resolvers.promise;
+    readonly abort: (error: MkeError) => void = this.resolvers.reject;
 
     constructor() {
-        this.promise = new Promise((_, reject) => (this.reject = reject));
         // Avoid an unhandled rejection if nothing awaits the promise any more.
         this.promise.catch(() => undefined);
     }
-
-    readonly abort = (error: MkeError): void => this.reject(error);
 }
 
 /** Keeps the last `limit` bytes of a stream. */

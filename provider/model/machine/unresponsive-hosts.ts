@@ -36,10 +36,8 @@ export class UnresponsiveHosts {
 
     /** `whenLost` resolves once the host counts as lost, unless `stopWatching` is called first. */
     watchForLoss(host: string): { readonly whenLost: Promise<void>; readonly stopWatching: () => void } {
-        let listener = (): void => undefined;
-        const whenLost = new Promise<void>((resolve) => {
-            listener = () => (this.isLost(host) ? resolve() : undefined);
-        });
+        const { promise: whenLost, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
+        const listener = (): void => (this.isLost(host) ? resolve() : undefined);
         this.listeners.add(listener);
         listener();
         return { whenLost, stopWatching: () => void this.listeners.delete(listener) };
