@@ -205,14 +205,10 @@ export async function awaitWithDeadline<T>(
     onTimeout: () => Error,
 ): Promise<T> {
     const { promise: expiry, reject } = Promise.withResolvers<never>();
-    const timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
+    using _timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
     // Avoid an unhandled rejection if the promise fails after the timeout.
     promise.catch(() => undefined);
-    try {
-        return await Promise.race([promise, expiry]);
-    } finally {
-        clearTimeout(timer);
-    }
+    return await Promise.race([promise, expiry]);
 }
 
 /** The remaining milliseconds, capped at the maximum that setTimeout accepts. */

@@ -28,6 +28,7 @@ export function fakeEtcd(
         status: async () => own,
         alarms: async () => [],
         close: onClose,
+        [Symbol.dispose]: onClose,
         ...answers,
     } as unknown as Etcd;
 }

@@ -260,6 +260,10 @@ class EtcdClient implements EtcdWithRanges {
         this.tunnel.close();
     }
 
+    [Symbol.dispose](): void {
+        this.close();
+    }
+
     private read<T>(name: string, request: () => Promise<T>): Promise<T> {
         const options = { waits: this.waitsForRecovery, firstPause: 2 * RECONNECT_PAUSE };
         return retrying(() => this.call(name, request), options);

@@ -1,7 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 
 /** A gRPC client for one controller's etcd, tunnelled through SSH and using that controller's certificates. */
-export interface Etcd {
+export interface Etcd extends Disposable {
     /** Linearizable by default, in which case it fails without quorum. It does not report health. */
     members(options?: { readonly linearizable: boolean }): Promise<EtcdMembers>;
     /** This member's own view, which may differ from that of the other members. */

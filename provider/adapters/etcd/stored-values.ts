@@ -53,13 +53,9 @@ async function readValues(
     deadline: Deadline,
 ): Promise<(readonly [path: string, value: Buffer])[]> {
     const root = `${etcdPrefix.replace(/\/+$/, "")}/`;
-    const etcd = await connectEtcd(host, dataDir, deadline);
-    try {
-        const lists = [];
-        for (const directory of directories)
-            lists.push(await etcd.listValues(root + directory, { bytes: ENCRYPTION_PREFIX_BYTES, limit }, deadline));
-        return lists.flat().map(([key, value]) => [key.slice(root.length), value]);
-    } finally {
-        etcd.close();
-    }
+    using etcd = await connectEtcd(host, dataDir, deadline);
+    const lists = [];
+    for (const directory of directories)
+        lists.push(await etcd.listValues(root + directory, { bytes: ENCRYPTION_PREFIX_BYTES, limit }, deadline));
+    return lists.flat().map(([key, value]) => [key.slice(root.length), value]);
 }

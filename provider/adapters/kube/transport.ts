@@ -129,13 +129,11 @@ export class KubeTransport implements Transport {
     private async sendWithTimeout(request: HttpRequest, timeout: number): Promise<HttpResponse> {
         const abort = new AbortController();
         const onTimeout = (): void => abort.abort(new Error(`no response within ${timeout / 1000} s`));
-        const timer = setTimeout(onTimeout, timeout);
+        using _timer = setTimeout(onTimeout, timeout);
         try {
             return await this.exchange(request, abort.signal);
         } catch (error) {
             throw this.toError(request, abort.signal.aborted ? abort.signal.reason : error);
-        } finally {
-            clearTimeout(timer);
         }
     }
 

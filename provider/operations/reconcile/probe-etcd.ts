@@ -46,16 +46,13 @@ export function queryTargetEtcd({ cluster, target }: Session): Promise<TargetEtc
 }
 
 async function readEtcdIdentity(connect: () => Promise<Etcd>): Promise<TargetEtcd | UnresponsiveEtcd> {
-    let etcd: Etcd | undefined;
     try {
-        etcd = await connect();
+        using etcd = await connect();
         const { clusterId, learner } = await etcd.status();
         const memberList = learner ? undefined : await etcd.members().catch(() => undefined);
         return { clusterId, memberIds: memberList?.members.map(({ id }) => id) };
     } catch (error) {
         return { queryFailure: reasonOf(error) };
-    } finally {
-        etcd?.close();
     }
 }
 

@@ -123,7 +123,7 @@ export function isRejection(error: unknown): boolean {
 }
 
 async function writeToEtcd({ target, inputs, log }: Controller, disarms: boolean): Promise<number> {
-    const etcd = await connectEtcd(target, inputs.dataDir, Deadline.after(3 * TIMEOUT), { timeout: TIMEOUT });
+    using etcd = await connectEtcd(target, inputs.dataDir, Deadline.after(3 * TIMEOUT), { timeout: TIMEOUT });
     const write = (): Promise<number> => durationOf(() => etcd.compareAndSwap("write-test", PADDING, NEVER));
     try {
         return await write();
@@ -133,8 +133,6 @@ async function writeToEtcd({ target, inputs, log }: Controller, disarms: boolean
         const duration = await write();
         log.line("disarmed the NOSPACE alarm that the change had raised", "quiet");
         return duration;
-    } finally {
-        etcd.close();
     }
 }
 

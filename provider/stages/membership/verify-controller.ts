@@ -17,32 +17,25 @@ export const verifyEtcdCluster = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, memberId: bigint, deadline: Deadline) => {
         const { target, cluster, inputs } = operation;
-        const etcd = await connectEtcd(target, inputs.dataDir, deadline);
-        try {
-            const etcdStatus = await waitFor({
+        using etcd = await connectEtcd(target, inputs.dataDir, deadline);
+        const etcdStatus = await waitFor({
+            stage: "verifying the etcd cluster",
+            host: target.address,
+            deadline,
+            poll: async () => ({ done: await etcd.status() }),
+        });
+        if (etcdStatus.clusterId !== cluster.helperControllerFacts.etcdClusterId || etcdStatus.memberId !== memberId) {
+            throw new RefusedError({
                 stage: "verifying the etcd cluster",
                 host: target.address,
-                deadline,
-                poll: async () => ({ done: await etcd.status() }),
+                what: "its etcd is not the member that the cluster lists at its address",
+                evidence: [
+                    `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}`,
+                    `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ` +
+                        `${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
+                ].join("\n"),
+                topic: "second-cluster",
             });
-            if (
-                etcdStatus.clusterId !== cluster.helperControllerFacts.etcdClusterId ||
-                etcdStatus.memberId !== memberId
-            ) {
-                throw new RefusedError({
-                    stage: "verifying the etcd cluster",
-                    host: target.address,
-                    what: "its etcd is not the member that the cluster lists at its address",
-                    evidence: [
-                        `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}`,
-                        `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ` +
-                            `${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
-                    ].join("\n"),
-                    topic: "second-cluster",
-                });
-            }
-        } finally {
-            etcd.close();
         }
         return `member ${memberIdToHex(memberId)}`;
     },

@@ -34,6 +34,9 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides
             return true;
         },
         close: () => undefined,
+        [Symbol.dispose]() {
+            this.close();
+        },
     };
     return recordCalls(name, calls, defaults, overrides, { compareAndSwap: (key) => key });
 }
