@@ -102,7 +102,7 @@ async function findFirstUsableHelper(
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
     const rank = ({ host }: ControllerAddress): number => (request.unresponsiveHosts?.has(host) === true ? 1 : 0);
-    const ranked = [...candidates].sort((a, b) => rank(a) - rank(b));
+    const ranked = candidates.toSorted((a, b) => rank(a) - rank(b));
     const { connection, failures } = await connectToFirstUsable(ranked, (candidate) =>
         inspectCandidate(request, candidate, deadline),
     );

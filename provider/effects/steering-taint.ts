@@ -55,7 +55,7 @@ export async function withSteeringTaint<T>(
 }
 
 function isAvoided({ drainMemory }: Operation, { name }: NodeObject): boolean {
-    return [...drainMemory.avoidedNodes.values()].some((names) => names.includes(name));
+    return drainMemory.avoidedNodes.values().some((names) => names.includes(name));
 }
 
 async function reconcileTaints(operation: Operation, nodes: readonly NodeObject[]): Promise<void> {

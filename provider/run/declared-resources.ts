@@ -109,7 +109,7 @@ export class DeclaredResources {
 
     /** Covers all nodes, because a delete takes its `drain.rules` from another resource. */
     mayHaveSecretRules(): boolean {
-        return [...this.entries.values()].some(({ checked }) => checked?.intent.hasSecretCommands);
+        return this.entries.values().some(({ checked }) => checked?.intent.hasSecretCommands);
     }
 
     lifecycleOf(node: NodeResourceId): Lifecycle {

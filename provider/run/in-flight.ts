@@ -237,7 +237,7 @@ export class InFlightOperations {
 
     /** True if `claimMachine` has recorded a machine with one of these addresses. */
     hasClaimed(hosts: readonly string[]): boolean {
-        return [...this.claimedMachines.values()].some((host) => haveCommonAddress(addressesOf(host), hosts));
+        return this.claimedMachines.values().some((host) => haveCommonAddress(addressesOf(host), hosts));
     }
 
     /**

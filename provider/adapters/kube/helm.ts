@@ -26,7 +26,7 @@ export class HelmClient implements KubeHelm {
     async history({ name, namespace }: ReleaseId): Promise<readonly ReleaseRevision[]> {
         const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/secrets`;
         const revisions = await this.requester.listMetadata(path, parseRevision, `owner=helm,name=${name}`);
-        return [...revisions].sort((one, other) => one.revision - other.revision);
+        return revisions.toSorted((one, other) => one.revision - other.revision);
     }
 
     async charts(): Promise<readonly ChartObject[] | undefined> {

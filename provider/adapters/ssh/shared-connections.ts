@@ -101,7 +101,7 @@ export class SharedConnections {
     private pendingSharedDial(key: string, pin: MachinePin | undefined): Promise<SshSession> | undefined {
         const shouldNotWait =
             this.pendingDials.has(key) || pin?.address !== undefined || this.findOpenSession(pin) !== undefined;
-        return shouldNotWait ? undefined : [...this.pendingDials.values()][0];
+        return shouldNotWait ? undefined : this.pendingDials.values().next().value;
     }
 
     private async waitForOtherDial(pendingDial: Promise<SshSession>, deadline: Deadline): Promise<void> {

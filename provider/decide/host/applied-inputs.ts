@@ -31,7 +31,7 @@ export function differingNames(applied: NodeSettings, settings: NodeSettings): s
         // The probe has replaced the control characters in the marker.
         ...(isDeepStrictEqual(applied.k0sConfig ?? {}, deepPrintable(settings.k0sConfig ?? {})) ? [] : ["k0sConfig"]),
         ...(areFlagsEquivalent(applied.installFlags, installFlags) ? [] : ["installFlags"]),
-        ...(isDeepStrictEqual([...applied.taints].sort(), [...taints].sort()) ? [] : ["taints"]),
+        ...(isDeepStrictEqual(applied.taints.toSorted(), taints.toSorted()) ? [] : ["taints"]),
         ...(applied.environment === environment ? [] : ["environment"]),
     ];
 }

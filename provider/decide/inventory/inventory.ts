@@ -47,7 +47,7 @@ export function takeInventory(declared: Declared, stored: readonly StoredNode[])
     const hasBatchArrived = (owner: string, batches: readonly Batch[], expectedCount: number): boolean => {
         const batch = batches.find((owners) => owners.has(owner));
         if (batch === undefined) return declared.batchCount >= expectedCount;
-        return declared.batchCount >= batches.length || [...batch].some((other) => listedOwners.has(other));
+        return declared.batchCount >= batches.length || batch.values().some((other) => listedOwners.has(other));
     };
     // Until its `check`, a new resource whose address is unknown may be a stored one that an alias renames.
     const storedOwners = new Set(stored.map(({ owner }) => owner));

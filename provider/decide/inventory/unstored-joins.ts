@@ -205,7 +205,7 @@ function listRunningNodes({ nodes, etcdMembers, locks }: Running): RunningNode[]
         const { name, peerAddress, memberId: id } = etcdMember;
         const { owner, host, token } = parseResourceAnnotation(etcdMember);
         if (typeof owner !== "string" || typeof host !== "string" || id === undefined) continue;
-        const node = [...annotated.values()].find((other) => other.owner === owner && other.host === peerAddress);
+        const node = annotated.values().find((other) => other.owner === owner && other.host === peerAddress);
         const { nodeName = name, token: nodeToken } = node ?? {};
         const identity = { nodeName, peerAddress, memberId: memberIdToHex(id), token: asString(token) ?? nodeToken };
         annotated.set(nodeName, { ...identity, kind: "controller", owner, host, isAnnotated: true });

@@ -164,7 +164,7 @@ export const removeManagedFiles = onlyIf(
                 parents.includes(path),
             );
             await operation.heldLock.assertHeld();
-            const innerFirst = [...directories].sort((a, b) => b.length - a.length);
+            const innerFirst = directories.toSorted((a, b) => b.length - a.length);
             const failedPaths = await operation.target.assets.remove(pathsToRemove, innerFirst, deadline);
             const remainingEntries = Object.entries(recordedFiles(operation)).filter(
                 ([path]) => !pathsToRemove.includes(path),

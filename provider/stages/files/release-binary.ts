@@ -45,5 +45,5 @@ export async function downloadRelease(
 
 /** `checksumList` is the output of `sha256sum`, in text or binary mode. */
 function findChecksum(name: string, checksumList: string): string | undefined {
-    return [...checksumList.matchAll(/^([0-9a-f]{64}) [ *](\S+)/gm)].find((line) => line[2] === name)?.[1];
+    return checksumList.matchAll(/^([0-9a-f]{64}) [ *](\S+)/gm).find((line) => line[2] === name)?.[1];
 }

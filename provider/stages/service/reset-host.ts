@@ -116,7 +116,7 @@ async function removeManagedFiles(machine: HostContext, deadline: Deadline): Pro
     if (createdItems !== undefined) {
         await unlabelSelinux(machine, deadline);
         if (createdItems.files.includes(ENVIRONMENT_PATH)) await removeEnvironment(machine, deadline);
-        const deepestFirst = [...createdItems.directories].sort((a, b) => b.length - a.length);
+        const deepestFirst = createdItems.directories.toSorted((a, b) => b.length - a.length);
         leftoverPaths = await target.assets.remove(
             createdItems.files,
             [...deepestFirst, ...DIRECTORIES_TO_PRUNE],
