@@ -45,7 +45,7 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
     });
     // A stream that has already failed would be read as empty.
     if (content.destroyed) throw content.errored ?? new Error("the content ended early");
-    const encrypted = await encrypter.encrypt(toWebStream(content));
+    const encrypted = await encrypter.encrypt(ReadableStream.from(content));
     return Readable.fromWeb(encrypted as ReadableStream);
 }
 
@@ -64,7 +64,7 @@ export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, pass
             );
         },
     });
-    const decrypted = await decrypter.decrypt(toWebStream(content));
+    const decrypted = await decrypter.decrypt(ReadableStream.from(content));
     return Readable.fromWeb(decrypted as ReadableStream);
 }
 
@@ -79,11 +79,6 @@ export async function* decodeArmor(content: AsyncIterable<Buffer>): AsyncGenerat
         yield decode(text.slice(0, end));
     }
     yield decode(partialLine);
-}
-
-/** `Readable.toWeb` of Node.js 20 counts its buffer in chunks instead of bytes, and so reads gigabytes ahead. */
-function toWebStream(content: AsyncIterable<Buffer>): globalThis.ReadableStream<Uint8Array> {
-    return ReadableStream.from(content);
 }
 
 /** Derives the key that encrypts the file key, as specified in C2SP age.md, "scrypt recipient stanza". */
