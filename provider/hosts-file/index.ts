@@ -8,7 +8,6 @@ import type { Overrides } from "./complete-inputs";
 import { type Diagnostic, Diagnostics, FILE_START, invalidFileError } from "./diagnostics";
 import type { NodeDefinition, HostList, LocalFiles } from "./host-list";
 import { interpret, reparseWithVariables, tryParseYaml } from "./interpret";
-import { refuseChangedMeanings } from "./upgrade-guard";
 import { type Environment, Variables } from "./variables";
 
 export { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
@@ -31,8 +30,6 @@ export interface HostsFile {
 }
 
 export interface ReadOptions extends Overrides {
-    /** Refuse a file from which release 0.15.0 may have deployed different nodes; see upgrade-guard.ts. */
-    readonly guardsUpgrade?: boolean;
     /** Keep environment variables as placeholders. The program that `pulumi-mke convert` generates resolves them. */
     readonly keepsPlaceholders?: boolean;
     readonly environment?: Environment;
@@ -46,7 +43,7 @@ export function readHostsFile(
     content: Buffer | string,
     options: ReadOptions & LocalFiles & { readonly name: string },
 ): HostsFile {
-    const { name, guardsUpgrade = false, keepsPlaceholders = false, environment = {} } = options;
+    const { name, keepsPlaceholders = false, environment = {} } = options;
     const diagnostics = new Diagnostics();
     const { errors, warnings } = diagnostics;
     const bytes = Buffer.from(content);
@@ -68,6 +65,5 @@ export function readHostsFile(
         reportPasteArtifacts(text, diagnostics);
         throw invalidFileError(name, errors);
     }
-    if (guardsUpgrade) refuseChangedMeanings(file, unexpanded, options);
-    return { name, nodes: file.nodes, hostList: file.hostList, variables, warnings };
+    return { name, ...file, variables, warnings };
 }

@@ -10,14 +10,13 @@ import { readNativeFormat } from "./native-format";
 import { checkHostCount, validateNodes } from "./validate";
 import type { Variables } from "./variables";
 
-export interface InterpretedHostsFile {
-    readonly document: YamlDocument;
+interface InterpretedHostsFile {
     readonly hostList: HostList;
     /** In the order of `hostList.hosts`. */
     readonly nodes: readonly NodeDefinition[];
 }
 
-export type YamlParseResult = readonly YamlDocument[] | YamlSyntaxError;
+type YamlParseResult = readonly YamlDocument[] | YamlSyntaxError;
 
 export function tryParseYaml(text: string): YamlParseResult {
     try {
@@ -72,8 +71,7 @@ export function interpret(
         diagnostics.errors.length === 0 ? source : { ...source, report: new Diagnostics().reporterFor(document) };
     if (!checkHostCount(entries.hosts.length, validationSource.report)) return undefined;
     const hostList = withConnectionOverrides(entries, options);
-    const nodes = validateNodes(hostList, validationSource, options);
-    return { document, hostList, nodes };
+    return { hostList, nodes: validateNodes(hostList, validationSource, options) };
 }
 
 /** Selects the document with the hosts and reports all others. */

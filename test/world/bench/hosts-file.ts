@@ -36,7 +36,7 @@ export function benchHostsFiles(): Figure[] {
 function cpuMillisecondsPerFile(buildFile: (workers: readonly string[]) => string, hostCount: number): number {
     const text = buildFile(Array.from({ length: hostCount - 1 }, (_, index) => `w${index}`));
     const readAndConvert = () => {
-        const file = readHostsFile(text, { guardsUpgrade: true });
+        const file = readHostsFile(text);
         assert.equal(file.nodes.length, hostCount);
         generateProgram(file, "/");
     };
