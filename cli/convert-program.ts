@@ -4,7 +4,6 @@ import {
     type Diagnostic,
     formatDiagnostic,
     type HostsFile,
-    type HostEntry,
     type Overrides,
     resolveLocalFiles,
 } from "../provider/hosts-file";
@@ -14,20 +13,10 @@ import { SecretConfiguration } from "./convert-secrets";
 import { ExpressionBuilder } from "./convert-values";
 
 /**
- * How to name hosts that the file leaves unnamed: by address, as `hostsFromFile` does, or by position (c1, w1).
- */
-export type NamingScheme = "address" | "position";
-
-/**
  * Generates a Pulumi program that adopts the nodes of a hosts file. `directory` is the file's directory, relative to
  * the Pulumi project. The file's warnings become comments in the program.
  */
-export function generateProgram(
-    file: HostsFile,
-    directory: string,
-    overrides: Overrides = {},
-    naming: NamingScheme = "address",
-): string {
+export function generateProgram(file: HostsFile, directory: string, overrides: Overrides = {}): string {
     const expressions = new ExpressionBuilder(file.variables, directory);
     const secrets = new SecretConfiguration(file.variables);
     // Private keys and local paths become expressions, which the generated program evaluates.
@@ -48,10 +37,8 @@ export function generateProgram(
     const warnings = warningsByHost(file);
     const warningCommentsFor = (entryPath: string): Code[] =>
         [...new Set(warnings.get(entryPath)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
-    const names =
-        naming === "address" ? hosts.map(({ name, inputs }) => name ?? inputs["host"]) : namesByPosition(hosts);
 
-    const resources = hosts.flatMap(({ yamlPath, kind, inputs }, index) => {
+    const resources = hosts.flatMap(({ yamlPath, kind, name, inputs }) => {
         const { host, connection, adopt, cluster: _, ...otherInputs } = inputs;
         const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
         // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
@@ -60,7 +47,7 @@ export function generateProgram(
         return [
             code``,
             ...warningCommentsFor(yamlPath.join()),
-            code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args, `of ${String(host)}`)});`,
+            code`new mke.${type}(${expressions.convertValue(name ?? host)}, ${buildArguments(args, `of ${String(host)}`)});`,
         ];
     });
     const constants = [
@@ -114,18 +101,4 @@ function warningsByHost({ hostList, warnings }: HostsFile): Map<string, Diagnost
         group.push(warning);
     }
     return groups.set(WHOLE_FILE, fileWarnings);
-}
-
-/** Unnamed hosts become c1, c2, w1 and so on, skipping names that the file uses. */
-function namesByPosition(hosts: readonly HostEntry[]): string[] {
-    const usedNames = new Set(hosts.map(({ name }) => name));
-    const counts = { controller: 0, worker: 0 };
-    return hosts.map(({ kind, name }) => {
-        // A named host also takes up a position.
-        counts[kind] += 1;
-        if (name !== undefined) return name;
-        const prefix = kind.charAt(0);
-        while (usedNames.has(`${prefix}${counts[kind]}`)) counts[kind] += 1;
-        return `${prefix}${counts[kind]}`;
-    });
 }

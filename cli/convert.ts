@@ -18,11 +18,10 @@ export const convert: Command = (program, { stdout }, recordExit) =>
                 })
                 .options(FILE_OPTIONS)
                 .option("names", {
-                    choices: ["address", "position"] as const,
-                    defaultDescription: "address",
-                    describe: "Name resources by address, or by position (c1, w1), which shifts if a host is deleted",
+                    choices: ["address"] as const,
+                    describe: "Unnamed hosts are named by address. If your stack has other names, add aliases",
                 }),
-        recordExit(async ({ file, names, ...flags }) => {
+        recordExit(async ({ file, ...flags }) => {
             const overrides = overridesFromFlags(flags, (path) =>
                 isAbsolute(path) ? path : portablePath(dirname(file), path),
             );
@@ -30,7 +29,7 @@ export const convert: Command = (program, { stdout }, recordExit) =>
             // `keepsPlaceholders` leaves environment variables unexpanded, so that the generated program looks them
             // up.
             const hostsFile = loadHostsFile(file, { ...overrides, keepsPlaceholders: true });
-            stdout.write(generateProgram(hostsFile, directory, overrides, names));
+            stdout.write(generateProgram(hostsFile, directory, overrides));
             return EXIT.success;
         }),
     );

@@ -74,8 +74,7 @@ describe("pulumi-mke", function () {
         const programs = new Map<string, string>();
         for (const [name, text] of Object.entries({ k0sctl: K0SCTL, mke4: MKE4 })) {
             writeFileSync(folder.file(`${name}.yaml`), text);
-            const args = ["convert", folder.file(`${name}.yaml`), "--names", "position"];
-            const { code, stdout, stderr } = await pulumiMke(args);
+            const { code, stdout, stderr } = await pulumiMke(["convert", folder.file(`${name}.yaml`)]);
             assert.deepEqual([code, stderr], [0, ""]);
             programs.set(`${name}-converted.ts`, stdout);
         }
@@ -83,7 +82,7 @@ describe("pulumi-mke", function () {
         const [k0sctl = "", mke4 = ""] = programs.values();
         assert.match(
             k0sctl,
-            /^\/\/ k0sctl\.yaml:8:7: hooks are not converted: .*\nnew mke\.MkeControllerNode\("c1", \{$/m,
+            /^\/\/ k0sctl\.yaml:8:7: hooks are not converted: .*\nnew mke\.MkeControllerNode\("10\.0\.0\.11", \{$/m,
         );
         assert.match(
             k0sctl,
