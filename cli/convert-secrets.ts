@@ -39,10 +39,12 @@ export class SecretConfiguration {
                 return Object.fromEntries(
                     Object.entries(value).map(([name, item]) => [name, replace(item, [...path, name])]),
                 );
-            if (typeof value !== "string" || !isCredential(path, this.literalTextOf(value))) return value;
-            const secret = code`config.requireSecret(${this.keyFor(value, path, owner)})`;
+            // In `k0sConfig`, a password without quotes can be a number.
+            const text = typeof value === "number" ? String(value) : value;
+            if (typeof text !== "string" || !isCredential(path, this.literalTextOf(text))) return value;
+            const secret = code`config.requireSecret(${this.keyFor(text, path, owner)})`;
             // `pulumi config set` drops the last line break of its input.
-            return value.endsWith("\n") ? code`${secret}.apply((text) => text.replace(/\n?$/, "\n"))` : secret;
+            return text.endsWith("\n") ? code`${secret}.apply((text) => text.replace(/\n?$/, "\n"))` : secret;
         };
         return replace(inputs, []) as RawObject;
     }
@@ -88,6 +90,7 @@ function isCredential(path: readonly string[], text: string): boolean {
     const [input, name = ""] = [path[0], path.at(-1)];
     if (text === "") return false;
     if (CREDENTIAL_FIELDS.includes(name)) return true;
+    if (input === "k0sConfig" && /(password|secret|token)$/i.test(name)) return true;
     if ((input === "environment" || input === "annotations") && CREDENTIAL_VARIABLE.test(name)) return true;
     return (
         (name === "downloadUrl" && urlHasCredentials(text)) || CREDENTIAL_TEXTS.some((pattern) => pattern.test(text))

@@ -28,11 +28,8 @@ const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) =
     [/^(dataDir|kubeletRootDir)$/, (value) => code`${value}.replace(/\/+$/, "")`],
 ];
 
-/**
- * These inputs hold arbitrary JSON, in which null is meaningful, so they are copied unchanged. In other inputs, null
- * means "not set" and the field is dropped.
- */
-const FREE_FORM_INPUTS = /^(k0sConfig|triggers)$/;
+/** These inputs hold arbitrary JSON, in which null is meaningful. In other inputs, a null field is dropped. */
+const FREE_FORM_INPUTS = /^(k0sConfig|triggers)(\.|$)/;
 
 /** A hosts file may have these inputs, but they have no effect. */
 const INEFFECTIVE_INPUTS = /^(defaults|drain\.onFailure)$/;
@@ -71,12 +68,12 @@ export class ExpressionBuilder {
      * in the inputs, such as `connection.port`.
      */
     convertValue(value: unknown, field = ""): unknown {
-        if (isCode(value) || FREE_FORM_INPUTS.test(field)) return value;
+        if (isCode(value)) return value;
         if (Array.isArray(value)) return value.map((item) => this.convertValue(item, field));
         if (isObject(value)) {
             const entries = Object.entries(value).flatMap(([name, item]) => {
                 const path = field === "" ? name : `${field}.${name}`;
-                return item === null || INEFFECTIVE_INPUTS.test(path)
+                return (item === null && !FREE_FORM_INPUTS.test(field)) || INEFFECTIVE_INPUTS.test(path)
                     ? []
                     : [[name, this.convertValue(item, path)] as const];
             });
