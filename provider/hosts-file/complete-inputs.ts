@@ -119,15 +119,17 @@ function resolveConnection(
     fieldPath: Path,
     resolver: LocalFileResolver,
 ): RawObject {
-    // These paths are stored in the state, and `~` is expanded on whichever machine runs Pulumi.
-    const resolveUnlessHomePath = (path: string): unknown => (path.startsWith("~") ? path : resolver.resolvePath(path));
+    // These paths are stored in the state, and `~` is expanded on whichever machine runs Pulumi. To OpenSSH,
+    // `none` means no file.
+    const resolveUnlessSpecial = (path: string): unknown =>
+        /^(~|none$)/.test(path) ? path : resolver.resolvePath(path);
     return {
         ...otherFields,
         ...omitUndefined({
             privateKey:
                 typeof keyPath === "string" ? resolver.resolveKey(keyPath, [...fieldPath, "keyPath"]) : undefined,
             proxy: isObject(proxy) ? resolveConnection(proxy, [...fieldPath, "proxy"], resolver) : proxy,
-            openSsh: resolvePathFields(openSsh, ["configFile", "identityFile"], resolveUnlessHomePath),
+            openSsh: resolvePathFields(openSsh, ["configFile", "identityFile"], resolveUnlessSpecial),
         }),
     };
 }

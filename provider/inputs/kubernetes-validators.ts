@@ -41,7 +41,7 @@ const RESERVED_KUBELET_FLAGS: Readonly<Record<string, string>> = {
 };
 
 /** The kubelet keeps resetting these labels on its Node. */
-const KUBELET_LABELS = new Set(["kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"]);
+export const KUBELET_LABELS = new Set(["kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"]);
 
 export function validateLabelKey(key: string): string | undefined {
     if (KUBELET_LABELS.has(key)) return `contains ${key}, which the kubelet sets itself`;

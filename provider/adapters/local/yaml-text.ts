@@ -28,6 +28,8 @@ export interface YamlDocument {
     readonly verbatim: unknown;
     /** The position of the value at this path, or of its nearest existing ancestor. */
     readonly textPositionOf: (path: Path) => TextPosition;
+    /** Whether the value at this path is a scalar without quotes, whose type depends on the YAML version. */
+    readonly isUnquoted: (path: Path) => boolean;
 }
 
 /** A YAML syntax error. The message never quotes the input, which may contain private keys. */
@@ -58,7 +60,11 @@ export function parseYamlText(text: string, { allowsDuplicateKeys = false } = {}
             return {
                 value,
                 verbatim: toPlainValue(document),
-                textPositionOf: (path) => positionAt(offsetOf(document, path)),
+                textPositionOf: (path) => positionAt(locate(document, path).offset),
+                isUnquoted: (path) => {
+                    const { node } = locate(document, path);
+                    return isScalar(node) && node.type === "PLAIN";
+                },
             };
         });
     } catch (error) {
@@ -87,21 +93,22 @@ function withoutQuotedInput(message: string): string {
     return message.split(/: ?["']|["'`]/, 1)[0]?.trim() ?? message;
 }
 
-function offsetOf(document: Document, path: Path): number {
+/** If the path leads to no node, the offset is that of its nearest existing ancestor. */
+function locate(document: Document, path: Path): { readonly offset: number; readonly node?: unknown } {
     let offset = startOffsetOf(document.contents) ?? 0;
     let node: unknown = document.contents;
     for (const segment of path) {
         if (isMap(node)) {
             const pair = indexPairsByKey(node).get(segment);
-            if (pair === undefined) return offset;
+            if (pair === undefined) return { offset };
             offset = startOffsetOf(pair.key) ?? offset;
             node = pair.value;
         } else if (isSeq(node) && typeof segment === "number") {
             node = node.items[segment];
             offset = startOffsetOf(node) ?? offset;
-        } else return offset;
+        } else return { offset };
     }
-    return offset;
+    return { offset, node };
 }
 
 const pairIndexes = new WeakMap<YAMLMap, ReadonlyMap<unknown, Pair>>();

@@ -1,4 +1,4 @@
-import { omitUndefined } from "../../basics/omit-undefined";
+import { omitUndefined, undefinedIfEmpty } from "../../basics/omit-undefined";
 import type { RawObject } from "../../model/raw-object";
 import type { LocalFiles } from "../host-list";
 import type { Field } from "./field";
@@ -7,6 +7,9 @@ interface SshTarget {
     readonly host: string | undefined;
     readonly connection: RawObject;
 }
+
+/** The keywords of ssh_config whose lists are separated by commas, not by spaces. */
+const COMMA_SEPARATED = /^(ciphers|macs|proxyjump)$|(algorithms|keytypes|authentications|devices)$/i;
 
 export interface ConnectionOptions {
     /** Whether the SSH fields may be on the host entry itself, as in the hosts file of mkectl (MKE's installer). */
@@ -57,7 +60,27 @@ function readSsh(ssh: Field, options: ConnectionOptions): SshTarget {
     const path = ssh.child("keyPath").text();
     const hostKey = ssh.child("hostKey").text();
     const bastion = ssh.child("bastion");
-    const usesOpenSsh = options.usesOpenSsh && !bastion.isSet;
+    const ignoresConfig = ssh.child("ignoreSSHConfig").boolean();
+    const sshOptions = readOptions(ssh);
+    // `connection.proxy` neither has `openSsh` nor can be combined with it.
+    if (sshOptions !== undefined && !bastion.isSet && ssh.name !== "bastion") {
+        const openSsh = omitUndefined({
+            configFile: ignoresConfig ? "none" : undefined,
+            identityFile: path,
+            options: sshOptions,
+        });
+        // Unlike with `openSSH`, k0sctl defaults to root here, and lets the options override port 22.
+        const { user = "root", port } = connection;
+        return { host, connection: omitUndefined({ user, port: port === 22 ? undefined : port, hostKey, openSsh }) };
+    }
+    for (const name of Object.keys(sshOptions ?? {})) {
+        const option = ssh.child("options").child(name);
+        const reason = "cannot be combined with bastion; use the option ProxyJump instead of bastion";
+        // Without one of these options, the address would lead to another machine.
+        if (/^(hostname|port)$/i.test(name)) option.error(`${name} ${reason}`);
+        else option.warn(`${name} is ignored: options ${reason}`);
+    }
+    const usesOpenSsh = options.usesOpenSsh && !bastion.isSet && !ignoresConfig;
     // In k0sctl, a public key in `keyPath` selects the matching key in the SSH agent, as OpenSSH's IdentityFile does.
     const selectsAgentKey =
         !usesOpenSsh && path !== undefined && (options.localFiles.isPublicKey?.(path) ?? path.endsWith(".pub"));
@@ -77,23 +100,37 @@ function readSsh(ssh: Field, options: ConnectionOptions): SshTarget {
     const bastionTarget = bastion.isSet ? readSsh(bastion, { ...options, usesOpenSsh: false }) : undefined;
     bastion.rejectUnreadChildren();
     const proxy = bastionTarget && { host: bastionTarget.host, ...bastionTarget.connection };
-    return { host, connection: { ...connection, ...omitUndefined({ keyPath, hostKey, proxy }) } };
+    // `false` exempts the host from the caller's option `openSsh`.
+    const openSsh = ignoresConfig && options.usesOpenSsh ? false : undefined;
+    return { host, connection: { ...connection, ...omitUndefined({ keyPath, hostKey, proxy, openSsh }) } };
 }
 
 function readOpenSsh(ssh: Field): SshTarget {
     const { host, connection } = readEndpoint(ssh);
-    const options = Object.entries(ssh.child("options").textMap() ?? {}).map(
-        ([name, value]) => [name, value.replace(/^(true|on)$/i, "yes").replace(/^(false|off)$/i, "no")] as const,
-    );
     const openSsh = omitUndefined({
         configFile: ssh.child("configPath").text(),
         identityFile: ssh.child("keyPath").text(),
-        options: options.length === 0 ? undefined : Object.fromEntries(options),
+        options: readOptions(ssh),
     });
     const multiplexing = ssh.child("disableMultiplexing");
     if (multiplexing.isSet) multiplexing.warn("disableMultiplexing is ignored: no OpenSSH control socket is used");
     ssh.rejectUnreadChildren();
     return { host, connection: { ...connection, openSsh: Object.keys(openSsh).length === 0 ? true : openSsh } };
+}
+
+/** Returns the options as `ssh -o` takes them. An option without a value is not set. */
+function readOptions(ssh: Field): RawObject | undefined {
+    const entries = ssh
+        .child("options")
+        .unreadChildren()
+        .flatMap((option) => {
+            const name = option.resolveNow(option.name);
+            const value = (option.isList ? option.items() : [option])
+                .map((item) => (item.text() ?? "").replace(/^(true|on)$/i, "yes").replace(/^(false|off)$/i, "no"))
+                .join(COMMA_SEPARATED.test(name) ? "," : " ");
+            return value === "" ? [] : [[name, value] as const];
+        });
+    return undefinedIfEmpty(Object.fromEntries(entries));
 }
 
 function readEndpoint(ssh: Field): SshTarget {

@@ -11,6 +11,9 @@ interface FieldSource {
     readonly variables: Variables;
 }
 
+/** The newest k0sctl whose fields are all known here. */
+const NEWEST_K0SCTL = "0.35.0";
+
 /** The booleans of YAML 1.1. */
 const TRUE = /^(y|yes|true|on)$/i;
 const FALSE = /^(n|no|false|off)$/i;
@@ -50,6 +53,10 @@ export class Field {
         return isObject(this.value);
     }
 
+    get isList(): boolean {
+        return Array.isArray(this.value);
+    }
+
     /** The value with ordinary YAML types, for a subtree that is passed on without conversion. */
     get parsed(): unknown {
         return valueAt(this.source.document.value, this.path);
@@ -84,8 +91,9 @@ export class Field {
         for (const field of this.unreadChildren()) {
             const lowerCaseName = field.name.toLowerCase();
             const suggestion = [...this.requestedNames].find((name) => lowerCaseName.startsWith(name.toLowerCase()));
+            const hint = suggestion === undefined ? "" : `; did you mean ${suggestion}?`;
             field.error(
-                `unknown field ${quote(field.name)} in ${this.name}${suggestion === undefined ? "" : `; did you mean ${suggestion}?`}`,
+                `unknown field ${quote(field.name)} in ${this.name}${hint} (pulumi-mke reads the fields of k0sctl up to ${NEWEST_K0SCTL})`,
             );
         }
     }
@@ -156,6 +164,21 @@ export class Field {
             (entry) => [entry.resolveNow(entry.name), entry.text() ?? ""] as const,
         );
         return entries.length === 0 ? undefined : Object.fromEntries(entries);
+    }
+
+    /** A subtree without a schema, with the types of YAML 1.1. */
+    data(): unknown {
+        if (this.isList) return this.items().map((item) => item.data());
+        if (this.isMap)
+            return Object.fromEntries(
+                this.unreadChildren().map((entry) => [entry.resolveNow(entry.name), entry.data()]),
+            );
+        if (isMissing(this.value)) return this.value;
+        const text = this.text() ?? "";
+        if (!this.source.document.isUnquoted(this.path)) return text;
+        if (TRUE.test(text) || FALSE.test(text)) return TRUE.test(text);
+        const integer = this.integer();
+        return typeof integer === "number" ? integer : this.parsed;
     }
 
     private reportWrongType(type: string): void {

@@ -106,7 +106,7 @@ function splitList(field: Field, list: string, separator: string): string[] {
         .filter((item) => item !== "");
 }
 
-function splitOnce(text: string, separator: RegExp): [string, string] {
+export function splitOnce(text: string, separator: RegExp): [string, string] {
     const index = text.search(separator);
     return index < 0 ? [text, ""] : [text.slice(0, index), text.slice(index + 1)];
 }

@@ -8,6 +8,8 @@ import type { HostEntry } from "../host-list";
 import { type ConnectionOptions, readConnection } from "./connection";
 import type { Field } from "./field";
 import { type InstallFlags, readFlags } from "./flags";
+import { readHostConfig } from "./host-config";
+import { readNodeMetadata } from "./node-metadata";
 import { readUploads } from "./uploads";
 
 export interface HostOptions extends ConnectionOptions {
@@ -38,15 +40,23 @@ export function readHost(entry: Field, options: HostOptions): HostEntry | undefi
     const flags = readFlags(entry.child("installFlags"));
     const role = readRole(entry, flags);
     const name = entry.child("hostname").text();
+    const { controlPlaneTaintDeletion, labels, taints } = readNodeMetadata(entry, flags);
+    const installFlags = addProfileFlag(entry.child("profile"), flags.passThrough, role);
     const inputs = omitUndefined({
         host: target?.host,
         role: role === "worker" ? undefined : role,
         connection: target?.connection,
         nodeName: (name ?? flags.settings.get("--hostname-override"))?.toLowerCase(),
-        privateAddress: readPrivateAddress(entry.child("privateAddress"), flags),
+        ...readHostConfig(entry.child("k0s"), role, readPrivateAddress(entry.child("privateAddress"), flags)),
         dataDir: readDirectory(entry.child("dataDir"), flags, "--data-dir"),
-        ...readKubeletInputs(entry, flags, role),
-        installFlags: undefinedIfEmpty(addNoTaintsFlag(entry.child("noTaints"), flags.passThrough, role)),
+        ...keepKubeletInputs(entry, role, {
+            kubeletRootDir: readDirectory(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
+            labels: undefinedIfEmpty(labels),
+            taints: undefinedIfEmpty(taints),
+        }),
+        installFlags: undefinedIfEmpty(
+            addNoTaintsFlag(entry.child("noTaints"), controlPlaneTaintDeletion, installFlags, role),
+        ),
         environment: entry.child("environment").textMap(),
         files: readUploads(entry.child("files"), options.localFiles),
         k0s: undefinedIfEmpty(readK0sInput(entry, options.version)),
@@ -90,21 +100,36 @@ function readDirectory(field: Field, { settings }: InstallFlags, flag: string): 
     return path === undefined ? undefined : posix.normalize(path).replace(/(?<=.)\/$/, "");
 }
 
-function readKubeletInputs(entry: Field, flags: InstallFlags, role: string): RawObject {
-    const inputs = omitUndefined({
-        kubeletRootDir: readDirectory(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
-        labels: undefinedIfEmpty(Object.fromEntries(flags.labels)),
-        taints: undefinedIfEmpty(flags.taints),
-    });
+function keepKubeletInputs(entry: Field, role: string, inputs: RawObject): RawObject {
     if (role !== "controller") return inputs;
-    for (const name of Object.keys(inputs)) entry.warn(`${name} ignored: role controller runs no kubelet`);
+    for (const name of Object.keys(omitUndefined(inputs)))
+        entry.warn(`${name} ignored: role controller runs no kubelet`);
     return {};
 }
 
-function addNoTaintsFlag(field: Field, flags: readonly string[], role: string): readonly string[] {
-    if (!field.boolean()) return flags;
-    if (role !== "controller+worker") field.warn("noTaints is only valid for role controller+worker");
-    return flagNames(flags).includes("--no-taints") ? flags : [...flags, "--no-taints"];
+function addProfileFlag(field: Field, flags: readonly string[], role: string): readonly string[] {
+    const profile = field.text();
+    if (profile === undefined) return flags;
+    if (role === "controller") field.error("profile cannot be combined with role controller, which runs no kubelet");
+    if (flagNames(flags).includes("--profile")) field.error("profile cannot be combined with the flag --profile");
+    return [...flags, `--profile=${profile}`];
+}
+
+/** `deletion` is the entry of `taints.delete` that has the effect of `noTaints`, if there is one. */
+function addNoTaintsFlag(
+    field: Field,
+    deletion: Field | undefined,
+    flags: readonly string[],
+    role: string,
+): readonly string[] {
+    const isRequested = field.boolean();
+    if (isRequested && role !== "controller+worker") field.warn("noTaints is only valid for role controller+worker");
+    if (flagNames(flags).includes("--no-taints")) return flags;
+    if (!isRequested) {
+        if (deletion === undefined || role !== "controller+worker") return flags;
+        deletion.warn("deleting this taint becomes the flag --no-taints; an adopted node that lacks it reports drift");
+    }
+    return [...flags, "--no-taints"];
 }
 
 function readK0sInput(entry: Field, version: string | undefined): RawObject {

@@ -141,9 +141,11 @@ function findSourcePaths(entry: Path, input: Path): Path[] {
             return connectionPaths(rest);
         case "k0s":
             return rest[0] === "version" ? [["spec", "k0s", "version"]] : entryPaths(rest);
+        case "k0sConfig":
+            return entryPaths(["k0s", "config", ...input.slice(1)]);
         case "environment":
             return entryPaths(fields);
         default:
-            return entryPaths([first], ["installFlags"]);
+            return entryPaths([first], ["installFlags"], ["k0s"]);
     }
 }

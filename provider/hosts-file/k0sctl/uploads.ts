@@ -34,12 +34,14 @@ function readFileEntry(entry: Field, localFiles: LocalFiles): [string, RawObject
     const owner = entry.child("user").text();
     const group = entry.child("group").text();
     const perm = readFileMode(entry.child("perm"));
+    const sha256 = entry.child("sha256").resolveNow().toLowerCase() || undefined;
     const dirPerm = entry.child("dirPerm");
     const uploads = readUploadSources(entry, localFiles);
     entry.rejectUnreadChildren();
     if (dirPerm.isSet) dirPerm.warn("dirPerm is ignored; set directory permissions in hooks.beforeAdd");
     if (dst === "" && dstDir === "") entry.error("files: dst or dstDir is required");
     if (dst !== "" && uploads.length > 1) entry.error("files: src matches several files; use dstDir instead of dst");
+    if (sha256 !== undefined && uploads.length > 1) entry.error("files: src matches several files, but has one sha256");
     if (dst !== "" && dstDir !== "")
         entry.warn("files: dstDir is ignored if dst is set, as in k0sctl; put the full path in dst");
     return uploads.flatMap(({ name, mode, ...contentSource }): [string, RawObject][] => {
@@ -51,7 +53,7 @@ function readFileEntry(entry: Field, localFiles: LocalFiles): [string, RawObject
         }
         if ((perm ?? mode) === undefined)
             entry.warn(`files: ${path} gets mode ${DEFAULT_MODE} because perm is not set`);
-        return [[path, omitUndefined({ ...contentSource, mode: perm ?? mode ?? DEFAULT_MODE, owner, group })]];
+        return [[path, omitUndefined({ ...contentSource, sha256, mode: perm ?? mode ?? DEFAULT_MODE, owner, group })]];
     });
 }
 
