@@ -1,4 +1,3 @@
-import { withoutEffect } from "../inputs/retired-inputs";
 import { NODE_FIELDS } from "../inputs/schema";
 import { anything, type Fields, type JsonSchema, list, map, object, objectSchema, text } from "../inputs/shape";
 import { type RawObject, isObject } from "../model/raw-object";
@@ -42,8 +41,7 @@ function hostEntrySchema(kind: NodeKind): JsonSchema {
     // An input without a schema does not apply to this kind of node, such as `backup` on a worker.
     const fields: Fields = Object.fromEntries(
         Object.entries(NODE_FIELDS[kind]).filter(
-            ([name, { shape }]) =>
-                !EXCLUDED_INPUTS.has(name) && (shape.schema !== undefined || shape === withoutEffect),
+            ([name, { shape }]) => !EXCLUDED_INPUTS.has(name) && shape.schema !== undefined,
         ),
     );
     return { anyOf: [{ type: "string" }, objectSchema({ name: { shape: text() }, ...fields })] };
