@@ -31,9 +31,6 @@ const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) =
 /** These inputs hold arbitrary JSON, in which null is meaningful. In other inputs, a null field is dropped. */
 const FREE_FORM_INPUTS = /^(k0sConfig|triggers)(\.|$)/;
 
-/** A hosts file may have these inputs, but they have no effect. */
-const INEFFECTIVE_INPUTS = /^(defaults|drain\.onFailure)$/;
-
 /** Builds the expressions for local files and environment variables, and tracks the imports and helpers they need. */
 export class ExpressionBuilder {
     private readonly usedPreambleItems = new Set<PreambleItem>();
@@ -73,7 +70,7 @@ export class ExpressionBuilder {
         if (isObject(value)) {
             const entries = Object.entries(value).flatMap(([name, item]) => {
                 const path = field === "" ? name : `${field}.${name}`;
-                return (item === null && !FREE_FORM_INPUTS.test(field)) || INEFFECTIVE_INPUTS.test(path)
+                return item === null && !FREE_FORM_INPUTS.test(field)
                     ? []
                     : [[name, this.convertValue(item, path)] as const];
             });

@@ -7,6 +7,7 @@ import { type RawObject, objectOrEmpty, isMissing, UNKNOWN } from "./model/raw-o
 import { describeIncompleteVersion } from "./model/versions/k0s-version";
 import type { NodeProvider } from "./node-provider";
 import type { Run } from "./run/run";
+import { migrateInputs } from "./state/migrations";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
 const STORED_INPUTS = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
@@ -30,7 +31,7 @@ const load = {
  */
 export const createBootstrapProvider = (run: Run): NodeProvider => ({
     check(olds, { [AWAITS_MACHINES_INPUT]: _, ...news }) {
-        const { inputs, failures } = load.check().check("controller", news, olds);
+        const { inputs, failures } = load.check().check("controller", migrateInputs(news), olds);
         const isUnreported = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
         return Promise.resolve({
             inputs: { ...inputs, ...(awaitsMachine(news) && { [AWAITS_MACHINES_INPUT]: true }) },

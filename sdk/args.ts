@@ -115,8 +115,6 @@ export interface NodeArgs {
      * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `live`.
      */
     preview?: Input<"offline" | "live">;
-    /** Has no effect, and can be deleted. */
-    defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
     drain?: Input<DrainArgs>;
     /**

@@ -1,8 +1,10 @@
 /** Validates the few inputs that the provider's `check` cannot judge. */
+import { isDeepStrictEqual } from "node:util";
 import { describeExcess } from "../provider/inputs/limits";
-import { DATA_LOSS_FIELDS } from "../provider/inputs/retired-inputs";
+import { NODE_SHAPES } from "../provider/inputs/schema";
 import type { Shape } from "../provider/inputs/shape";
-import { isMissing, isObject } from "../provider/model/raw-object";
+import { isMissing, isObject, type RawObject, UNKNOWN } from "../provider/model/raw-object";
+import { migrateInputs } from "../provider/state/migrations";
 import type { NodeArgs } from "./args";
 import { mapInput } from "./map-input";
 import { ProgramError } from "./program-error";
@@ -28,15 +30,24 @@ function throwInvalid(name: string, property: string, reason: string): never {
     throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: \`${property}\` ${reason}` });
 }
 
-/** `check` migrates the retired values instead of refusing them, because `ignoreChanges` hands it stored ones too. */
-export function validateDrain(name: string, { drain }: Pick<NodeArgs, "drain">): Pick<NodeArgs, "drain"> {
-    if (drain === undefined) return {};
-    const validated = mapInput(drain, (fields: unknown) => {
-        if (!isObject(fields)) return fields;
-        const entries = Object.entries(DATA_LOSS_FIELDS)
-            .filter(([field]) => field in fields)
-            .map(([field, { shape }]) => [field, validateInput(name, `drain.${field}`, fields[field], shape)] as const);
-        return { ...fields, ...Object.fromEntries(entries) };
-    });
-    return { drain: validated as typeof drain };
+/**
+ * Rejects the values that a migration would change, and returns `drain`, whose Outputs are validated when they resolve.
+ * `check` migrates such values, because it cannot tell a program's from the stored ones that `ignoreChanges` hands back.
+ */
+export function requireCurrentInputs(name: string, args: Pick<NodeArgs, "drain">): Pick<NodeArgs, "drain"> {
+    const validate = (path: string, inputs: RawObject): void => {
+        if (isDeepStrictEqual(migrateInputs(inputs), inputs)) return;
+        NODE_SHAPES.controller(inputs, "", (property, reason) => property === path && throwInvalid(name, path, reason));
+    };
+    // A name is validated without its value, which may be unknown in a preview.
+    for (const [input, value] of Object.entries(args)) if (!isMissing(value)) validate(input, { [input]: UNKNOWN });
+    const validateField = ([field, input]: [string, unknown]): [string, unknown] => {
+        const validateValue = (value: unknown): void => validate(`drain.${field}`, { drain: { [field]: value } });
+        if (!isMissing(input)) validateValue(UNKNOWN);
+        return [field, validateInput(name, field, input, validateValue)];
+    };
+    const drain = mapInput(args.drain, (fields: unknown) =>
+        isObject(fields) ? Object.fromEntries(Object.entries(fields).map(validateField)) : fields,
+    );
+    return drain === undefined ? {} : { drain: drain as NonNullable<NodeArgs["drain"]> };
 }

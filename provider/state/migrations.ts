@@ -43,7 +43,8 @@ function schemaVersionOf({ schemaVersion }: Versioned): number {
 
 /**
  * Stored inputs may be older than their outputs, because a refresh rewrites only the outputs. They reach `check` too,
- * under `ignoreChanges`.
+ * under `ignoreChanges`. A program's own values never need this: the SDK rejects them in `requireCurrentInputs`, which
+ * covers the names of all inputs and the fields of `drain`.
  */
 export function migrateInputs(inputs: RawObject, migrations: readonly Migration[] = MIGRATIONS): RawObject {
     return migrations.reduce((migrated, migrate) => migrate(migrated), inputs);

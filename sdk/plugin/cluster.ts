@@ -39,7 +39,7 @@ interface WorkerPoolArgs extends Omit<MkeWorkerPoolArgs, "hosts" | "machine" | "
 }
 
 /** A control plane and its worker pools. `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
-export interface ClusterComponentArgs extends Pick<NodeArgs, "defaults" | "connection" | "k0s" | "upgrade"> {
+export interface ClusterComponentArgs extends Pick<NodeArgs, "connection" | "k0s" | "upgrade"> {
     /** The controllers. */
     controlPlane: ControlPlaneArgs;
     /** Worker pools, by name. Default: none. */

@@ -205,16 +205,12 @@ describe("the schema of hosts.yaml", () => {
         assert.ok(validate(parse(OWN)), JSON.stringify(validate.errors));
     });
 
-    it("accepts the inputs that have no effect, as the parser does", () => {
-        const text = "controllers: [{ host: 10.0.0.1, defaults: v1, drain: { onFailure: continue } }]";
-        assert.deepEqual(mistakesIn(text), []);
-        assert.ok(validate(parse(text)), JSON.stringify(validate.errors));
-    });
-
     for (const text of [
         "controler: [10.0.0.1]",
         "controllers: [{ host: 10.0.0.1, lables: { a: b } }]",
         "controllers: [{ role: controller }]",
+        "controllers: [{ host: 10.0.0.1, defaults: v1 }]",
+        "controllers: [{ host: 10.0.0.1, drain: { onFailure: continue } }]",
         "workers: [{ host: 10.0.0.1, backup: { skip: true } }]",
         "connection: { port: ssh }\ncontrollers: [10.0.0.1]",
     ]) {

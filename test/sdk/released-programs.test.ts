@@ -12,7 +12,7 @@ function upgraded(program: string): string {
     return program.replace('hostsFromFile("k0sctl.yaml", { strict: true,', 'hostsFromFile("k0sctl.yaml", {');
 }
 
-describe("programs written for the last two releases", () => {
+describe("programs written for the last release", () => {
     it("compile under strict", () => {
         const programs = readdirSync(FOLDER).map(
             (name) => [name.replace(/\.txt$/, ""), upgraded(readFileSync(join(FOLDER, name), "utf8"))] as const,

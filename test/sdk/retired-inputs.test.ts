@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
-import { runInThisContext } from "node:vm";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
-import type { RawObject } from "../../provider/model/raw-object";
 import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "../../sdk";
-import { resolveOutput, startMocks, withoutSecrets } from "../world/support/mocks";
-import { checkedInputs, checkFailures } from "../world/support/node-builders";
+import { Cluster } from "../../sdk/plugin/cluster";
+import { register } from "../world/engine/sdk-program";
 import { programErrorOf } from "./program-error";
 
 const host = "10.0.1.1";
 const cluster = { controllers: ["10.0.9.1"] };
 
+/** The inputs are untyped, as in JavaScript. */
 const PLACES: Readonly<Record<string, (inputs: object) => unknown>> = {
     "a controller": (inputs) => new MkeControllerNode("c", { host, cluster, ...inputs }),
     "a worker": (inputs) => new MkeWorkerNode("w", { host, cluster, ...inputs }),
@@ -19,6 +18,8 @@ const PLACES: Readonly<Record<string, (inputs: object) => unknown>> = {
     "a control plane's host": (inputs) => new MkeControlPlane("c", { hosts: { a: { host, ...inputs } } }),
     "a pool's host": (inputs) => new MkeWorkerPool("w", { hosts: { a: { host, ...inputs } }, cluster }),
     "an empty pool": (inputs) => new MkeWorkerPool("w", { hosts: [], cluster, ...inputs }),
+    "the control plane of mke.Cluster": (inputs) =>
+        new Cluster("prod", { controlPlane: { hosts: { a: { host } }, ...inputs } }, {}),
 };
 
 const FORMS: Readonly<Record<string, (field: string, value: unknown) => unknown>> = {
@@ -27,55 +28,46 @@ const FORMS: Readonly<Record<string, (field: string, value: unknown) => unknown>
     "a field of an Output": (field, value) => pulumi.output({ [field]: value }),
 };
 
-const NEAREST_RULE = /`drain\.deleteLocalData` is not an input\n[^]*also deletes [^]*Claims[^]*volumes: "recreate"/;
-const RETIRED = [
-    ["protection", "standard", /`drain\.protection` cannot be "standard"\n[^]*"strict"[^]*volumes: "discard"/],
-    ["deleteLocalData", true, NEAREST_RULE],
-    ["deleteLocalData", "recreate", NEAREST_RULE],
-    ["deleteLocalData", false, /`drain\.deleteLocalData` is not an input; delete it/],
+const DRAIN_FIELDS = [
+    ["protection", "standard", /`drain\.protection` must be "strict" or "none", got "standard"/],
+    ["deleteLocalData", true, /`drain\.deleteLocalData` is not an input/],
+    ["onFailure", "continue", /`drain\.onFailure` is not an input/],
 ] as const;
 
-const errorOfWorker = (drain: RawObject): Promise<string> => programErrorOf(() => PLACES["a worker"]?.({ drain }));
-
-describe("a program with a retired drain setting", () => {
-    for (const [field, value, message] of RETIRED)
-        it(`fails for ${field}: ${JSON.stringify(value)}, and prints the replacement`, async () => {
-            assert.match(await errorOfWorker({ [field]: value }), message);
+describe("a program with a value that only stored state may have", () => {
+    for (const [place, declare] of Object.entries(PLACES)) {
+        it(`fails if ${place} has \`defaults\``, async () => {
+            assert.match(await programErrorOf(() => declare({ defaults: "v1" })), /defaults` is not an input/);
         });
 
-    for (const [place, declare] of Object.entries(PLACES))
         for (const [form, buildDrain] of Object.entries(FORMS))
-            it(`fails if ${place} has it as ${form}`, async () => {
-                for (const [field, value, message] of RETIRED.slice(0, 2))
+            it(`fails if ${place} has it in \`drain\`, as ${form}`, async () => {
+                for (const [field, value, message] of DRAIN_FIELDS)
                     assert.match(await programErrorOf(() => declare({ drain: buildDrain(field, value) })), message);
             });
+    }
 
-    it("is told a rule that is valid once its namespace is filled in", async () => {
-        for (const drain of [{ protection: "standard" }, { deleteLocalData: true }]) {
-            const [snippet] = /^ *rules: .*$/m.exec(await errorOfWorker(drain)) ?? assert.fail("no rule is printed");
-            const pasted: unknown = runInThisContext(`({ ${snippet.replace("…", "shop")} })`);
-            assert.deepEqual(checkFailures({ drain: pasted }), {});
-        }
+    it("fails if mke.Cluster has `defaults`", async () => {
+        const controlPlane = { hosts: { a: { host } } };
+        // @ts-expect-error -- TypeScript rejects it too
+        const declare = () => new Cluster("prod", { controlPlane, defaults: "v1" }, {});
+        assert.match(await programErrorOf(declare), /`defaults` is not an input/);
     });
-});
 
-describe("`defaults` and `drain.onFailure`", () => {
-    for (const onFailure of ["continue", "fail"] as const)
-        it(`are accepted and not stored with onFailure: "${onFailure}"`, async () => {
-            const registered = startMocks();
-            const retired = { defaults: "v1", drain: { onFailure } } as const;
-            const plane = new MkeControlPlane("c", { hosts: [host], ...retired });
-            const pool = new MkeWorkerPool("w", {
-                hosts: { a: { host: "10.0.2.1", ...retired } },
-                cluster,
-                ...retired,
-            });
-            await Promise.all([plane, pool].map(({ drift }) => resolveOutput(drift)));
-            const nodes = registered.filter(({ inputs }) => "host" in inputs);
-            assert.equal(nodes.length, 2);
-            for (const { inputs } of nodes) {
-                const { defaults, drain } = withoutSecrets(inputs) as RawObject;
-                assert.deepEqual(checkedInputs({ defaults, drain }), checkedInputs());
-            }
-        });
+    it("fails for the name alone while the value is not known", async () => {
+        const pending = pulumi.output(new Promise<string>(() => undefined));
+        // @ts-expect-error -- TypeScript rejects it too
+        const withDefaults = () => new MkeWorkerNode("w", { host, cluster, defaults: pending });
+        assert.match(await programErrorOf(withDefaults), /`defaults` is not an input/);
+        // @ts-expect-error -- TypeScript rejects it too
+        const withOnFailure = () => new MkeWorkerNode("w", { host, cluster, drain: { onFailure: pending } });
+        assert.match(await programErrorOf(withOnFailure), /`drain\.onFailure` is not an input/);
+    });
+
+    it("passes if the value is undefined, and keeps the other fields of `drain`", async () => {
+        const drain = { onFailure: undefined, protection: pulumi.output("none"), timeout: Promise.resolve(9) };
+        const inputs: object = { defaults: undefined, drain };
+        const { program } = await register("test", () => [new MkeWorkerNode("w", { host, cluster, ...inputs })]);
+        assert.deepEqual(program.get("w")?.["drain"], { protection: "none", timeout: 9 });
+    });
 });

@@ -4,7 +4,6 @@ import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
 import { otherDrift } from "../../provider/model/drift";
-import type { NodeKind } from "../../provider/model/inputs";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
 import { readPage } from "../docs/blocks";
@@ -20,9 +19,7 @@ function compare(before: RawObject, after: RawObject, found: Partial<ObservedOut
     return diff(storedOutputs(checkedInputs(before, kind), found), checkedInputs(after, kind), silentLog);
 }
 
-/** `defaults` is never stored, so it cannot change. */
-const storedFields = (kind: NodeKind) => Object.entries(NODE_FIELDS[kind]).filter(([name]) => name !== "defaults");
-const EFFECTS = Object.fromEntries(storedFields("controller").map(([name, { effect }]) => [name, effect]));
+const EFFECTS = Object.fromEntries(Object.entries(NODE_FIELDS.controller).map(([name, { effect }]) => [name, effect]));
 
 /** A checked value for every input, unlike the default, and alike only where it is the same input. */
 const OTHER: Readonly<Record<string, RawObject>> = {
@@ -68,7 +65,7 @@ const OTHER: Readonly<Record<string, RawObject>> = {
 describe("diff", () => {
     it("is tested with every input, whose effect is the same for both kinds of node", () => {
         assert.deepEqual(Object.keys(OTHER).sort(), Object.keys(EFFECTS).sort());
-        for (const [name, { effect }] of storedFields("worker")) assert.equal(effect, EFFECTS[name], name);
+        for (const [name, { effect }] of Object.entries(NODE_FIELDS.worker)) assert.equal(effect, EFFECTS[name], name);
     });
 
     it("takes inputs of an earlier version for what they mean today, as at the end of a refresh", () => {

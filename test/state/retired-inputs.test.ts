@@ -88,6 +88,14 @@ describe("a state of schema version 1", () => {
     });
 });
 
+describe("a state of schema version 2", () => {
+    it("shows no change if its outputs have `defaults` and `drain.onFailure`", () => {
+        const drain = { ...objectOrEmpty(DEFAULT_DRAIN), onFailure: "fail" };
+        const outs = { ...storedOutputs(PROGRAM), defaults: "v1", drain };
+        assert.equal(diff(outs, PROGRAM, silentLog).changes, false);
+    });
+});
+
 describe("a stack export of schema version 1", () => {
     const old = { role: "worker", defaults: "v1", drain: { protection: "standard", deleteLocalData: true } };
     const migrated = { role: "worker", drain: { protection: "strict" } };

@@ -18,16 +18,6 @@ function assertUnmarked(scene: Scene): void {
 
 describeScenes("a program with the default settings", __filename, [
     {
-        title: "has no step if the retired input `defaults` is added or deleted",
-        start: two,
-        async play(scene) {
-            for (const edit of [{ all: { defaults: "v1" } } as const, {}]) {
-                await scene.up(edit);
-                assert.deepEqual([scene.outcomes, scene.warnings], [[], ""]);
-            }
-        },
-    },
-    {
         title: "keeps a dropped worker whose drain times out, unless the same edit turns the protection off",
         start: two,
         async play(scene) {

@@ -46,8 +46,6 @@ export interface StateScenario {
     readonly droppedWorker?: Machine;
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
-    /** The control plane sets `defaults: "v1"`. */
-    readonly defaults?: "v1";
     /** The control plane component creates the cluster on blank machines. */
     readonly isBootstrapped?: true;
     /** The `k0s.version` that the components upgrade to, after a first run with the simulation's default version. */
@@ -122,27 +120,26 @@ const REFUSED = {
 } as const;
 
 /**
- * What is recorded of each release. Never change a scene of a release that was recorded: its program must stay what it was.
- * Add another one instead.
+ * What is recorded of each release. Never change a scene of a release that was recorded: its program must stay what it was,
+ * apart from the changelog's upgrade steps. Add another one instead.
  */
 export const SCENES = {
     joined: JOINED,
     "component-lists": { ...JOINED, components: "lists" },
     "component-records": { ...JOINED, components: "records" },
-    "defaults-v1": { ...JOINED, components: "records", defaults: "v1" },
-    // The recorded pool also had `drain: { protection: "standard", deleteLocalData: "recreate" }`, which its user has to delete.
+    // The recorded control plane also had `defaults: "v1"`, as did that of "join-token".
+    "defaults-v1": { ...JOINED, components: "records", lastRelease: "0.16.0" },
+    // The recorded pool also had `drain: { protection: "standard", deleteLocalData: "recreate", onFailure: "fail" }`.
     "retired-inputs": {
         ...JOINED,
         components: "records",
         maxUnavailable: 2,
-        drain: { onFailure: "fail" },
         lastRelease: "0.15.0",
     },
     "unloaded-setting": { ...JOINED, components: "records", hasUnloadedSetting: true, lastRelease: "0.15.0" },
     "join-token": {
         ...JOINED,
         components: "records",
-        defaults: "v1",
         drain: { rules: [{ volumes: "move" }] },
         hasJoinToken: true,
     },
@@ -314,7 +311,6 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
     });
     const { cluster, nodes } = new MkeControlPlane("controller", {
         ...common(controllers),
-        ...(scene.defaults && { defaults: scene.defaults }),
         ...(scene.hasManifests === true && { files: MANIFEST_FILES }),
         ...(scene.hasAnnotation === true && { annotations: { [ANNOTATION.key]: ANNOTATION.declared } }),
         ...(scene.hasUnloadedSetting && { k0sConfig: WORKER_SETTING }),

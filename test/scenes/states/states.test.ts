@@ -42,8 +42,6 @@ describe("a recorded state has no changes for the nodes that are ready", () => {
             const state = decrypted(readRecording(release, name).state);
             const updates = troubledIn(scene).map((machine) => `update ${resourceOf(scene, machine)}`);
             for (const form of formsOf(scene)) assert.deepEqual(await preview(state, scene, form), updates, form);
-            const { defaults, ...withoutDefaults } = scene;
-            if (defaults !== undefined) assert.deepEqual(await preview(state, withoutDefaults, "recorded"), updates);
         });
     }
 });

@@ -108,8 +108,8 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
-        title: 'is kept in spite of drain.onFailure: "continue", as is a pod that its budget holds',
-        start: { ...start, all: { drain: { ...drain, onFailure: "continue" } } },
+        title: "is kept when the drain times out, as is a pod that its budget holds",
+        start: { ...start, all: { drain } },
         async play(scene) {
             const db = scene.apps.add({ ...DB, on: ["w2"] });
             assert.match(await scene.tryUp(SHRUNK), ONLY_ON_W2);

@@ -194,7 +194,7 @@ describe("a control plane", () => {
         const plane = await made({ hosts: HOSTS, kubeconfigFailover: true, kubeconfigTlsServerName: "kubernetes" });
         assert.equal(await resolveOutput(plane.kubeconfig), "true kubernetes");
         assert.ok(nodeInputs.includes("host") && !nodeInputs.some((name) => name.startsWith("kubeconfig")));
-        const byDefault = new MkeControlPlane("e", { hosts: ["10.0.2.1"], defaults: "v1" });
+        const byDefault = new MkeControlPlane("e", { hosts: ["10.0.2.1"] });
         assert.equal(await resolveOutput(byDefault.kubeconfig), "undefined undefined");
         const invalid = { hosts: HOSTS, kubeconfigFailover: "yes" as never };
         assert.throws(() => new MkeControlPlane("d", invalid), /`kubeconfigFailover` must be/);

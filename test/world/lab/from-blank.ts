@@ -90,10 +90,7 @@ export function bootstrapProgram(k0s: K0sBinary, components: Components, nodeLoc
 export function clusterProgram(
     { controllers, workers, nodeLocal, isKeyedByPosition = false }: Layout,
     k0s: K0sBinary,
-    {
-        backup = {},
-        ...inputs
-    }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup" | "defaults"> = {},
+    { backup = {}, ...inputs }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup"> = {},
 ): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(
