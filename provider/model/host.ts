@@ -113,7 +113,7 @@ export interface SupervisedProcess {
 
 export interface K0sBinary {
     readonly path: string;
-    /** For example `v1.36.3+k0s.2`. Undefined if the binary did not report a version. */
+    /** For example `v1.37.4+k0s.0`. Undefined if the binary did not report a version. */
     readonly version: string | undefined;
 }
 
@@ -176,7 +176,7 @@ export interface DataFacts {
     readonly kubeletConf: boolean;
     /** Entries of the data directory that neither k0s nor pulumi-mke created, except `images` and `lost+found`. */
     readonly foreignEntries: readonly string[];
-    /** Entries of a separate kubelet root directory that the kubelet is not known to create (as of Kubernetes 1.36). */
+    /** Entries of a separate kubelet root directory that the kubelet is not known to create. */
     readonly foreignKubeletEntries: readonly string[];
 }
 

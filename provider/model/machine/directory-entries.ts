@@ -1,6 +1,4 @@
-/**
- * The entries that k0s creates in its data directory, or that may exist there before installation (k0s 1.30 – 1.36).
- */
+/** The entries that k0s creates in its data directory, or that may exist there before installation (k0s 1.30 – 1.37). */
 export const K0S_DATA_DIR_ENTRIES: ReadonlySet<string> = new Set([
     "bin",
     "containerd",
@@ -21,7 +19,7 @@ export const K0S_DATA_DIR_ENTRIES: ReadonlySet<string> = new Set([
     "worker-profile.yaml",
 ]);
 
-/** What kubelet puts into its root directory (Kubernetes 1.30 – 1.36). */
+/** What kubelet puts into its root directory (Kubernetes 1.30 – 1.37). */
 export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
     "actuated_pods_state",
     "allocated_pods_state",
@@ -29,6 +27,7 @@ export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
     "containers",
     "cpu_manager_state",
     "device-plugins",
+    "dra_health_state",
     "dra_manager_state",
     "graceful_node_shutdown_state",
     "image_manager",
@@ -39,7 +38,9 @@ export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
     "plugins",
     "plugins_registry",
     "pod-resources",
+    "pod_status_manager_state",
     "pods",
+    "pods-api",
     "seccomp",
     "usernamespaces",
     "volumes",
