@@ -135,8 +135,8 @@ function findEndangered(facts: StackFacts, evidence: ObjectEvidence, checksums: 
 }
 
 /**
- * k0s changes the label of an object only together with its content. So an object that moves to another stack is deleted
- * with its old file. So is one that moves to a controller that has yet to get its files.
+ * An object that moves to another stack may still have its old label (observed.md 15), and is then deleted with its old
+ * file. So is one that moves to a controller that has yet to get its files.
  */
 function findMoved(
     facts: StackFacts,

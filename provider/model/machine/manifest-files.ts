@@ -32,6 +32,7 @@ const GENERATED_NAMES: readonly (readonly [RegExp, Condition])[] = [
     [/^[^/]+\/ignored\.txt$/, () => true],
     [/^(api-config\/v1beta1|etcd-member\/etcd)-crd-.+\.yaml$/, () => true],
     [/^(defaultpsp\/default-psp|kubelet\/kubelet-config)\.yaml$/, () => true],
+    [/^etcd\/etcd-crd-etcd\.k0sproject\.io_etcdmembers\.yaml$/, () => true],
     [/^autopilot\/autopilot-crd-.+\.yaml$/, runs("autopilot")],
     [/^bootstraprbac\/bootstrap-rbac\.yaml$/, runs("system-rbac")],
     [/^(calico_init\/calico-crd|calico\/calico-[A-Z][A-Za-z]+)-.+\.yaml$/, runsNetwork("calico")],

@@ -235,10 +235,17 @@ describe("a manifest", () => {
         const generated = [
             "helm/-1_helm_extension_a.yaml",
             "helm/ignored.txt",
+            "etcd/etcd-crd-etcd.k0sproject.io_etcdmembers.yaml",
             "calico/calico-DaemonSet-calico-node.yaml",
             "calico_init/calico-crd-tiers.crd.projectcalico.org.yaml",
         ];
-        const others = ["helm/chart.yaml", "calico/calico.yaml", "calico/calico-policies.yaml", "dns/coredns.yaml"];
+        const others = [
+            "helm/chart.yaml",
+            "calico/calico.yaml",
+            "calico/calico-policies.yaml",
+            "dns/coredns.yaml",
+            "etcd/etcd-crd-backups.yaml",
+        ];
         const settings = { flags: [], config: { spec: { network: { provider: "calico" } } } };
         assert.deepEqual(
             [...generated, ...others].filter((name) => isGeneratedByK0s(name, settings)),
