@@ -41,6 +41,15 @@ describe("the cause of a long wait", () => {
         assert.match(advice, /node-local load balancer.* \/var\/lib\/k0s\/images .*nodeLocalLoadBalancing/);
     });
 
+    it("is a controller's etcd only until k0s starts the API server", () => {
+        const controller = { ...WORKER, isWorker: false };
+        const warning = 'level=warning msg="Failed to check peer URL, retrying" error="context deadline exceeded"\n';
+        const { summary, isPermanent } = after({ 20: warning, 600: warning + warning }, undefined, controller);
+        assert.deepEqual([summary, isPermanent], ["its etcd does not serve requests", false]);
+        const started = `${warning}level=info msg="Starting kube-apiserver"\n`;
+        assert.equal(after({ 20: warning, 40: started }, undefined, controller).summary, undefined);
+    });
+
     it("is permanent once the kubelet fails again after the grace period", () => {
         assert.equal(after({ 4: LOG, 20: LOG + AGAIN }).isPermanent, true);
         assert.equal(after({ 4: LOG, 8: LOG + AGAIN }).isPermanent, false);

@@ -20,6 +20,9 @@ const BUNDLE_MESSAGE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* 
 /** containerd's own lines, which k0s quotes. The plugin has the same ID in containerd 1 and 2. */
 const CONTAINERD_START = /msg=\\*"starting containerd\\*"/;
 const CRI_FAILURE = /failed to load plugin.*\bio\.containerd\.grpc\.v1\.cri\b/;
+/** From 1.37, k0s repeats this warning for as long as its etcd does not serve (observed.md 5). */
+const ETCD_AWAITED = /msg="Failed to check peer URL, retrying"/;
+const API_SERVER_START = /msg="Starting kube-apiserver"/;
 /** What k0s itself prints before it exits. OpenRC reports the exit in no other way. */
 export const FATAL_LINE = /^Error: /;
 /** The processes that k0s waits for when it starts, by their names in a `FATAL_LINE`. */
@@ -42,6 +45,7 @@ export interface LogFindings {
     readonly bundle: BundleLine | undefined;
     /** Whether the CRI plugin failed at containerd's last start. Undefined if the log no longer shows that start. */
     readonly hasCriFailed: boolean | undefined;
+    readonly isEtcdAwaited: boolean;
     readonly lines: readonly string[];
 }
 
@@ -74,15 +78,20 @@ export function analyzeK0sLog(log: string): LogFindings {
             errors.set(source, error);
         }
     }
-    const containerdLine = lines.findLast((line) => CONTAINERD_START.test(line) || CRI_FAILURE.test(line));
-    const hasCriFailed = containerdLine === undefined ? undefined : CRI_FAILURE.test(containerdLine);
     return {
         faults: [...faults.values()],
         errors: [...errors.values()].slice(-MAX_ERRORS),
         bundle,
-        hasCriFailed,
+        hasCriFailed: isUnresolved(lines, CRI_FAILURE, CONTAINERD_START),
+        isEtcdAwaited: isUnresolved(lines, ETCD_AWAITED, API_SERVER_START) === true,
         lines,
     };
+}
+
+/** Whether the last line that matches either pattern is the fault. Undefined if no line matches. */
+function isUnresolved(lines: readonly string[], fault: RegExp, resolution: RegExp): boolean | undefined {
+    const last = lines.findLast((line) => fault.test(line) || resolution.test(line));
+    return last === undefined ? undefined : fault.test(last);
 }
 
 /** The last errors of these processes, each of which k0s supervises. */
@@ -104,7 +113,7 @@ export function quoteStartErrors(log: string): readonly string[] {
     return fatal === undefined || errors.includes(`k0s: ${fatal}`) ? errors : [...errors, `k0s: ${fatal}`];
 }
 
-/** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
+/** Without quorum, k0s before 1.37 exits, and logs only that etcd's health check timed out (observed.md 5). */
 export function mayLackQuorum(log: string): boolean {
     return log.includes("Etcd health-check timed out");
 }

@@ -5,6 +5,7 @@
  * as `ErrImageNeverPull`. An "image bundle" is an archive of images on the host, which k0s imports into containerd.
  */
 import { BALANCER_POD_NAME, type PodFault } from "../../model/checks/system-pods";
+import type { ClusterFacts } from "../../model/cluster";
 import { describeFault } from "../health/system-pods";
 import type { LogFindings, LoggedFault } from "./k0s-log";
 
@@ -41,7 +42,12 @@ export interface PodEvidence {
     readonly ready: readonly string[];
 }
 
-export interface StartingNode {
+export interface EtcdPeer {
+    readonly peerAddress?: string | undefined;
+    readonly clusterFacts?: Partial<ClusterFacts> | undefined;
+}
+
+export interface StartingNode extends EtcdPeer {
     readonly nodeName: string;
     readonly dataDir: string;
     /** If true, the kubelet reaches the API only through the node-local load balancer, a static pod. */
@@ -116,6 +122,9 @@ export function diagnoseStartup(
             : { summary: `k0s ${isLogComplete ? "is" : "may still be"} importing ${bundle.importing}` };
     const hasCriFailed = log.hasCriFailed ?? previous?.history.hasCriFailed ?? false;
     const cause =
+        (log.isEtcdAwaited
+            ? { summary: "its etcd does not serve requests", advice: adviceForEtcd(node) }
+            : undefined) ??
         (hasCriFailed ? CRI_CAUSE : undefined) ??
         (isLogComplete ? importing : undefined) ??
         (primaryFault && { summary: describeFault(primaryFault), advice: adviceFor(primaryFault, node) }) ??
@@ -142,7 +151,14 @@ export function diagnoseStartup(
 
 interface Cause {
     readonly summary: string;
-    readonly advice?: string;
+    readonly advice?: string | undefined;
+}
+
+/** For an etcd that does not serve requests. Undefined if it has no peers. */
+export function adviceForEtcd({ peerAddress, clusterFacts }: EtcdPeer): string | undefined {
+    const peers = clusterFacts?.members?.flatMap(({ peerHosts }) => peerHosts).filter((host) => host !== peerAddress);
+    if (peers === undefined || peers.length === 0) return undefined;
+    return `etcd needs a quorum: check that k0s runs on the other controllers (${peers.join(", ")}) and that this host reaches them on port 2380.`;
 }
 
 /** containerd's own error is not quoted, because it may contain a password from a drop-in. */

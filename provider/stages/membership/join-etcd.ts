@@ -1,4 +1,4 @@
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import { normalizeAddress } from "../../model/addresses";
@@ -7,6 +7,7 @@ import { type ListedEtcdMember, readMembers } from "../../cluster/members";
 import { redactSecrets } from "../../model/options/secrets";
 import type { HostOperation } from "../operation";
 import { failIfCrashLooping } from "../service/crash-loop";
+import { waitWithDiagnosis } from "../service/wait-with-diagnosis";
 import { stageValue, loggedStage } from "../stage";
 
 const STAGE = "joining etcd";
@@ -24,11 +25,11 @@ export const waitForVoter = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
     async (operation: HostOperation, existingMemberIds: readonly bigint[], deadline: Deadline) => {
-        const id = await waitFor<bigint>({
+        const id = await waitWithDiagnosis<bigint>(operation, {
             stage: STAGE,
-            host: operation.target.address,
             deadline,
-            advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
+            advice: () =>
+                `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
             poll: () => checkVoter(operation, existingMemberIds, deadline),
             // The join token is invalidated when this wait ends, so abandoning it could break the join.
             isUninterruptible: true,

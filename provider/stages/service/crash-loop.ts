@@ -2,10 +2,9 @@ import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { mayLackQuorum, quoteStartErrors } from "../../decide/host/k0s-log";
+import { adviceForEtcd, type EtcdPeer } from "../../decide/host/startup-diagnosis";
 import { redactSecrets } from "../../model/options/secrets";
-import type { InstallContext, Operation } from "../operation";
-
-type StartupContext = InstallContext & Partial<Pick<Operation, "clusterFacts">>;
+import type { InstallContext } from "../operation";
 
 /** Enough to reach back to the previous attempt. */
 const JOURNAL_LINES = 1500;
@@ -17,7 +16,7 @@ const LAST_LINES = 20;
  * error quotes the errors in the journal. systemd restarts k0s every 10 s.
  */
 export async function failIfCrashLooping(
-    operation: StartupContext,
+    operation: InstallContext & EtcdPeer,
     { stage, restarts }: { readonly stage: string; readonly restarts: number },
     deadline: Deadline,
 ): Promise<void> {
@@ -27,19 +26,12 @@ export async function failIfCrashLooping(
     const journal = await target.journal(kind, JOURNAL_LINES, deadline);
     const errors = quoteStartErrors(journal).map((line) => redactComponentMessage(line, inputs));
     const lastLines = journal.split("\n").slice(-LAST_LINES).join("\n");
+    const advice = mayLackQuorum([...errors, lastLines].join("\n")) ? adviceForEtcd(operation) : undefined;
     throw new CommandError({
         stage,
         host: target.address,
         what: `k0s does not stay up (${state.active}, ${state.restarts} restarts)`,
         evidence: errors.join("\n") || redactSecrets(lastLines, inputs),
-        advice: `${adviceFromJournal([...errors, lastLines].join("\n"), operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
+        advice: `${advice ?? "The reason is in the lines above."} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
     });
-}
-
-function adviceFromJournal(journal: string, { peerAddress, clusterFacts }: StartupContext): string {
-    const otherControllers = (clusterFacts?.members ?? [])
-        .flatMap(({ peerHosts }) => peerHosts)
-        .filter((address) => address !== peerAddress);
-    if (!mayLackQuorum(journal) || otherControllers.length === 0) return "The reason is in the lines above.";
-    return `Its etcd is not serving requests: check that k0s runs on the other controllers (${otherControllers.join(", ")}) and that this host reaches them on port 2380.`;
 }

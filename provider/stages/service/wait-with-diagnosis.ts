@@ -2,13 +2,18 @@ import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from 
 import { adviceText, CommandError, recover, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
-import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
+import {
+    type StartupDiagnosis,
+    diagnoseStartup,
+    type EtcdPeer,
+    type PodEvidence,
+} from "../../decide/host/startup-diagnosis";
 import type { NodeInputs } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/options/secrets";
 import { checkWrites } from "../health/writes";
 import type { InstallContext } from "../operation";
 
-type DiagnosisTarget = Pick<InstallContext, "target" | "kind" | "nodeName" | "inputs" | "progress" | "log">;
+type DiagnosisTarget = EtcdPeer & Pick<InstallContext, "target" | "kind" | "nodeName" | "inputs" | "progress" | "log">;
 
 /** Milliseconds between two diagnoses. A healthy node is usually up before the first. */
 const DIAGNOSIS_INTERVALS = { interval: 4000, maxInterval: 15_000 };
@@ -96,7 +101,7 @@ function formatEvidence({ details }: StartupDiagnosis, inputs: NodeInputs): stri
 
 /** Diagnoses the delay from k0s's log and the pods' statuses. A failure to read either is ignored. */
 async function findCause(
-    { target, kind, nodeName, inputs }: DiagnosisTarget,
+    { target, kind, inputs, nodeName, peerAddress, clusterFacts }: DiagnosisTarget,
     readPods: DiagnosedWaitOptions<unknown>["readPods"],
     previous: StartupDiagnosis | undefined,
 ): Promise<StartupDiagnosis> {
@@ -105,6 +110,6 @@ async function findCause(
         bestEffort(target.journal(kind, LOG_LINES, deadline)),
         readPods && bestEffort(readPods(deadline)),
     ]);
-    const subject = { nodeName, dataDir: inputs.dataDir, isWorker: kind === "worker" };
+    const subject = { nodeName, peerAddress, clusterFacts, dataDir: inputs.dataDir, isWorker: kind === "worker" };
     return diagnoseStartup(subject, { observedAt: performance.now(), log: analyzeK0sLog(log), pods }, previous);
 }
