@@ -18,7 +18,7 @@ import type { Parse } from "./requester";
 /** The valid statuses of the Joined condition. Any other value counts as unset. */
 const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
 
-const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
+const LEASE_KEY = "k0s.k0sproject.io/controller-lease";
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
 export const parseNode: Parse<NodeObject> = (json) => {
@@ -82,7 +82,7 @@ export const parseEtcdMember: Parse<EtcdMemberObject> = (json) => {
         peerAddress: status.string("peerAddress"),
         joined: JOINED_STATUSES.find((value) => value === joined?.string("status")),
         message: joined?.string("message") ?? status.string("message") ?? "",
-        lease: metadata.stringMap("labels")[LEASE_LABEL],
+        lease: metadata.stringMap("annotations")[LEASE_KEY] ?? metadata.stringMap("labels")[LEASE_KEY],
         annotations: metadata.stringMap("annotations"),
     };
 };

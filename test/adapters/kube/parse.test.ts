@@ -39,6 +39,12 @@ describe("parsing Kubernetes objects", () => {
         });
     });
 
+    it("reads the name of a controller's Lease that is too long for a label from the annotation", () => {
+        const lease = `k0s-ctrl-${"c".repeat(60)}`;
+        const annotations = { "k0s.k0sproject.io/controller-lease": lease };
+        assert.equal(parseEtcdMember({ metadata: { ...METADATA, annotations } }).lease, lease);
+    });
+
     it("reads an EtcdMember whose status was never written, as every join has it for a moment", () => {
         const member = parseEtcdMember({ metadata: { name: "c3", uid: "u" }, spec: {} });
         assert.equal(member.memberId, undefined);
