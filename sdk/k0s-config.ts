@@ -1,5 +1,5 @@
 /**
- * Types for the common fields of k0s's `ClusterConfig` (`k0s.k0sproject.io/v1beta1`, k0s 1.36). The `k0sConfig` input
+ * Types for the common fields of k0s's `ClusterConfig` (`k0s.k0sproject.io/v1beta1`, k0s 1.37). The `k0sConfig` input
  * also passes other fields on unchanged. Omitted fields have k0s's defaults.
  */
 import type { Input, OutputInstance } from "@pulumi/pulumi";

@@ -22,7 +22,7 @@ const UNLISTED_KUBELET_ARGS = [
 /** k0s accepts these flags on a controller without a kubelet, and ignores them. */
 const KUBELET_ONLY_FLAGS = [CLOUD_PROVIDER_FLAG, NO_TAINTS_FLAG, "--profile", "--cri-socket", "--iptables-mode"];
 
-/** The defaults of k0s 1.36.3, other than `false` and the empty string. */
+/** The defaults of k0s 1.37.4, other than `false` and the empty string. */
 const DEFAULT_VALUES: Readonly<Record<string, string>> = {
     "--profile": "default",
     "--iptables-mode": "auto",

@@ -1,5 +1,5 @@
 /**
- * Where and when a changed k0s setting takes effect (safety.md 39), as of k0s 1.36.3. The preview, the live preview and
+ * Where and when a changed k0s setting takes effect (safety.md 39), as of k0s 1.37.4. The preview, the live preview and
  * `up` all use this table.
  *
  * A setting's name is the path of a field (`spec.api.port`), a flag (`--debug`), an entry of either
@@ -235,11 +235,12 @@ export function isClusterWideField(name: string): boolean {
     return name.startsWith("spec.") && !isBelowAny(name, FILE_ONLY_FIELDS);
 }
 
-/** Whether the setting needs a restart even with dynamic configuration. Konnectivity's ports and the feature gates are read from both places. */
+/** With dynamic configuration, k0s reads these fields from both places. */
+const TWICE_READ_FIELDS = [AGENT_PORT, ...below("spec.", "konnectivity.adminPort featureGates network.podCIDR")];
+
+/** Whether the setting needs a restart even with dynamic configuration. */
 export function isReadAtStart(name: string): boolean {
-    return (
-        !isClusterWideField(name) || isBelowAny(name, [AGENT_PORT, "spec.konnectivity.adminPort", "spec.featureGates"])
-    );
+    return !isClusterWideField(name) || isBelowAny(name, TWICE_READ_FIELDS);
 }
 
 /** k0s's defaults for the settings whose change is refused, has a warning or reaches the workers. Writing one out is no change. */
