@@ -5,10 +5,11 @@ import { addSystemPods } from "../../scenes/rollout/harm";
 import { RESOURCES, type Simulation } from "../sim";
 import type { Applications } from "../sim/apps/applications";
 import { isReady } from "../sim/k0s/kubelet";
+import { installK0sBinary } from "../sim/model/k0s-binary";
 import type { KubeObject } from "../sim/model/store";
 import { atNth, isChange, isReset, type Listener, type Matcher, subscribe } from "./events";
 import { isCordoned } from "./queries";
-import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
+import { hostsOf, namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
 import type { Phase, Registrations } from "./sdk-program";
 import type { Outcome, Stack, UpOptions } from "./stack";
 
@@ -36,6 +37,8 @@ export interface SceneStart extends SceneProgram {
     /** The balancer's targets. Default: c1 to c7. */
     readonly targets?: string;
     readonly role?: "controller" | "controller+worker";
+    /** The version of k0s on the first nodes. Default: the simulation's `K0S_VERSION`. */
+    readonly k0s?: string;
     /** Further flags of `k0s install`, by host, with which an administrator has installed the first nodes. */
     readonly installedWith?: Readonly<Record<string, readonly string[]>>;
     /** Manual changes to the cluster before the stack adopts it. */
@@ -183,6 +186,8 @@ export class Scene {
         const { sim, start } = this;
         const { balancer, targets = CONTROLLERS, role = "controller+worker", installedWith: flags = {} } = start;
         for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
+        if (start.k0s !== undefined)
+            for (const name of hostsOf(start)) installK0sBinary(sim.getHost(name).files, start.k0s);
         if (balancer === "nlb") sim.addNetworkLoadBalancer(BALANCER_ADDRESS);
         if (typeof balancer === "function") this.address = balancer(sim);
         else this.retarget(targets);

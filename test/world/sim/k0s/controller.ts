@@ -11,6 +11,7 @@ import { SimCluster } from "./cluster";
 import { publishControlNode, publishEtcdMember, publishEtcdMemberStatus } from "./controller-objects";
 import { discardInput, K0sDaemon, type StopSignal } from "./daemon";
 import { loadKeys } from "./encryption";
+import { EtcdWait } from "./etcd-wait";
 import { joinCluster } from "./join";
 import { Kubelet } from "./kubelet";
 import { configProblem } from "./node-config";
@@ -24,7 +25,6 @@ const REMOVAL_ATTEMPTS = 10;
 const REMOVAL_RETRY_SECONDS = 5;
 /** The delay after which k0s restarts an etcd process that has exited. */
 const ETCD_RESTART_SECONDS = 5;
-const ETCD_TIMEOUT_LINE = "Error: Etcd health-check timed out";
 const MEMBER_REMOVED_LINE = "etcd: the member has been permanently removed from the cluster";
 
 /** Models k0s 1.35.5+ and 1.36.1+, in which a controller removes its own etcd member when it leaves. */
@@ -38,6 +38,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     isEtcdRunning = false;
     /** The EncryptionConfiguration that the API server has loaded. */
     keyFile = "";
+    private readonly etcdWait = new EtcdWait(this);
     private isJoining = false;
     private isLeaving = false;
 
@@ -125,7 +126,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     onMemberAdded(cluster: SimCluster, member: EtcdMember): void {
         this.member = member;
         dataFiles.writeEtcdPki(this.host, this.config.dataDir, cluster.pki);
-        this.schedule(TIMING.memberStarts, () => this.startJoiningEtcd(cluster, member, TIMING.etcdStartTimeout));
+        this.etcdWait.begin();
+        this.schedule(TIMING.memberStarts, () => this.startJoiningEtcd(cluster, member, this.etcdWait.timeout));
     }
 
     /**
@@ -137,11 +139,11 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if ([...cluster.daemons].some((peer) => peer.alive && this.reaches(peer))) {
             this.startEtcd(cluster, member.id);
             return this.schedule(TIMING.joinTimeout, () => {
-                if (member.learner) this.unit.crash(ETCD_TIMEOUT_LINE);
+                if (member.learner) this.etcdWait.giveUp();
             });
         }
         dataFiles.writeEmptyDatabase(this.host, this.config.dataDir);
-        if (secondsLeft <= 0) return this.unit.crash(ETCD_TIMEOUT_LINE);
+        if (secondsLeft <= 0) return this.etcdWait.giveUp();
         const retry = () => this.startJoiningEtcd(cluster, member, secondsLeft - ETCD_RESTART_SECONDS);
         this.schedule(ETCD_RESTART_SECONDS, retry);
     }
@@ -164,6 +166,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (!this.isJoining || member.learner) return;
         // The leader has promoted this joining member to a voter.
         this.isJoining = false;
+        this.etcdWait.end();
         this.schedule(TIMING.apiAfterPromotion, () => this.startApi());
         this.schedule(TIMING.statusAfterPromotion, () => (this.isStatusAvailable = true));
         this.schedule(TIMING.etcdMemberAfterPromotion, () => this.publish());
@@ -223,26 +226,28 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     }
 
     private restart(clusterId: string, memberId: bigint): void {
+        this.etcdWait.begin();
         const cluster = this.world.clusters.find(({ id, etcd }) => id === clusterId && etcd.member(memberId));
         if (cluster === undefined) {
             this.unit.log(MEMBER_REMOVED_LINE);
-            return this.schedule(TIMING.etcdStartTimeout, () => this.unit.crash(ETCD_TIMEOUT_LINE));
+            return this.schedule(TIMING.etcdStartTimeout, () => this.etcdWait.giveUp());
         }
         this.cluster = cluster;
         // k0s reissues its certificates and admin.conf at each start. Only a restored cluster simulates this.
         if (cluster.backup !== undefined) this.writePki(cluster);
         this.schedule(TIMING.restartEtcd, () => {
             this.startEtcd(cluster, memberId);
-            this.finishRestart(cluster, memberId, TIMING.etcdStartTimeout);
+            this.finishRestart(cluster, memberId, this.etcdWait.timeout);
         });
     }
 
-    /** Waits for a quorum first. If none forms in time, k0s exits (see docs/development/observed.md 5). */
+    /** Waits for a quorum first. If none forms in time, k0s before 1.37 exits (see docs/development/observed.md 5). */
     private finishRestart(cluster: SimCluster, memberId: bigint, secondsLeft: number): void {
         if (!cluster.etcd.hasQuorum(memberId)) {
-            if (secondsLeft <= 0) return this.unit.crash(ETCD_TIMEOUT_LINE);
+            if (secondsLeft <= 0) return this.etcdWait.giveUp();
             return this.schedule(1, () => this.finishRestart(cluster, memberId, secondsLeft - 1));
         }
+        this.etcdWait.end();
         const { apiStartDelay } = this.host;
         if (apiStartDelay === 0) return this.restartApi(cluster);
         if (apiStartDelay < TIMING.apiStartTimeout) return this.schedule(apiStartDelay, () => this.restartApi(cluster));

@@ -8,6 +8,7 @@ import type { SimCluster } from "./cluster";
 import { listDropIns } from "./containerd";
 import type { Kubelet } from "./kubelet";
 import { type NodeConfig, nodeConfigOf, RUNTIME_CONFIG_PATH, runtimeConfig } from "./node-config";
+import { writeReleaseFiles } from "./release-files";
 import { unknownEtcdFlag } from "./releases";
 
 /** On SIGTERM, k0s releases its Leases and deletes its runtime configuration. */
@@ -61,6 +62,7 @@ export abstract class K0sDaemon {
         const failure = this.preflightFailure();
         if (failure !== undefined) return this.crashSoon(`Error: pre-flight checks failed: ${failure}`);
         this.extractExecutables();
+        writeReleaseFiles(this);
         const unknownFlag = this.unit.name === "k0scontroller" ? unknownEtcdFlag(this.config) : undefined;
         if (unknownFlag !== undefined) return this.crashSoon(`flag provided but not defined: -${unknownFlag}`);
         this.startComponents();
@@ -70,6 +72,7 @@ export abstract class K0sDaemon {
     startEstablished(existing: SimCluster | undefined): SimCluster {
         this.writeRuntimeFiles();
         this.extractExecutables();
+        writeReleaseFiles(this);
         return this.startComponentsInstantly(existing);
     }
 

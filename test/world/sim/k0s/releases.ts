@@ -12,6 +12,7 @@ const ETCD_BY_K0S_RELEASE = [
     ["v1.34.1+k0s.0", "3.6.5"],
     ["v1.36.1+k0s.0", "3.6.14"],
     ["v1.37.0+k0s.0", "3.7.1"],
+    ["v1.37.4+k0s.0", "3.7.4"],
 ] as const;
 
 export function embeddedEtcdVersion(k0sVersion: string): string {

@@ -4,6 +4,7 @@
  * sees each state in which a killed run could leave the directory.
  */
 import { parseAllDocuments } from "yaml";
+import { isOlder } from "../../../../provider/model/versions/k0s-version";
 import type { FileSystem } from "../model/file-system";
 import { apiVersionOf, type KubeObject, type Resource, RESOURCES } from "../model/store";
 import type { SimWorld } from "../model/world";
@@ -72,7 +73,8 @@ export class Stacks {
     private applyStack(stack: string, texts: readonly string[]): void {
         const objects = parse(texts);
         const store = this.cluster?.store;
-        if (objects === undefined || store === undefined) return;
+        if (objects === undefined || store === undefined || this.leader === undefined) return;
+        const restoresLabels = !isOlder(this.leader.config.version, "v1.37.0+k0s.0");
         for (const object of objects) {
             const resource = resourceOf(object);
             if (resource === undefined) return;
@@ -84,8 +86,9 @@ export class Stacks {
                 annotations: { ...annotations, [CHECKSUM]: checksum },
             };
             const existing = store.get(resource, name, namespace);
+            const isRelabelled = restoresLabels && existing?.metadata.labels?.[STACK_LABEL] !== stack;
             if (existing === undefined) store.create(resource, { ...object, metadata });
-            else if (existing.metadata.annotations?.[CHECKSUM] !== checksum)
+            else if (existing.metadata.annotations?.[CHECKSUM] !== checksum || isRelabelled)
                 store.replace(resource, existing, { ...object, metadata });
         }
         for (const [resource, object] of this.unlisted(stack, objects)) {
