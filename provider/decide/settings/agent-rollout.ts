@@ -1,5 +1,5 @@
 /**
- * k0s writes the number of running controllers into the pod template of `konnectivity-agent` (observed.md 5). So a
+ * The pod template of `konnectivity-agent` changes with the number of running controllers (observed.md 5). So a
  * controller's restart can replace the agents twice, one at a time and for about a minute each, whatever the edit was.
  */
 import { KONNECTIVITY_AGENT, type SystemPod, type SystemRollout } from "../../model/checks/system-pods";
