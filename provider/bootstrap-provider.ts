@@ -77,7 +77,7 @@ function bootstrapFailures({ k0s, mke }: RawObject): Problem[] {
     const failures: Problem[] = [];
     const { version } = objectOrEmpty(k0s);
     const versionProblem = isMissing(version)
-        ? 'is required with bootstrap, for example "v1.36.3+k0s.2"'
+        ? 'is required with bootstrap, for example "v1.37.4+k0s.0"'
         : describeIncompleteVersion(version);
     if (k0s !== UNKNOWN && versionProblem !== undefined)
         failures.push({ property: "k0s.version", reason: versionProblem });

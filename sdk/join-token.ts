@@ -14,7 +14,7 @@ export interface JoinTokenK0sArgs {
      * `checksums`. Default: k0s's releases on GitHub.
      */
     mirror?: pulumi.Input<string>;
-    /** SHA-256 checksums by file name, such as `k0s-v1.36.3+k0s.2-amd64`. Default: those in `sha256sums.txt`. */
+    /** SHA-256 checksums by file name, such as `k0s-v1.37.4+k0s.0-amd64`. Default: those in `sha256sums.txt`. */
     checksums?: pulumi.Input<Readonly<Record<string, pulumi.Input<string>>>>;
     /** Path of the binary. One that has the right checksum is not downloaded again. Default `/usr/local/bin/k0s`. */
     installPath?: pulumi.Input<string>;

@@ -109,7 +109,7 @@ export interface NodeResult {
     readonly clusterId: Output<string>;
     /** `sha256:<hex>` of the public key of the cluster's CA. */
     readonly caFingerprint: Output<string>;
-    /** k0s version last observed on the host, e.g. `v1.36.3+k0s.2`. */
+    /** k0s version last observed on the host, e.g. `v1.37.4+k0s.0`. */
     readonly k0sVersion: Output<string>;
     /** The host's `/etc/machine-id`, used to detect a different machine at the same address. */
     readonly machineId: Output<string>;

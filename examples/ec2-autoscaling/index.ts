@@ -41,7 +41,7 @@ const controlPlane = new MkeControlPlane(
         connection,
         hosts: zones,
         bootstrap: true,
-        k0s: { version: "v1.36.3+k0s.2" },
+        k0s: { version: "v1.37.4+k0s.0" },
         k0sConfig: {
             spec: {
                 api: { externalAddress: balancer.dnsName },

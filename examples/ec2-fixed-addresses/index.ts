@@ -11,7 +11,7 @@ export const { members, drift } = new MkeControlPlane(
         connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
         hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
         bootstrap: true,
-        k0s: { version: "v1.36.3+k0s.2" },
+        k0s: { version: "v1.37.4+k0s.0" },
         strategy: "in-place",
         // Encrypted. A CI runner is deleted, so upload this directory after every run, as ec2-nodes' workflows do.
         backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },

@@ -8,7 +8,7 @@ const controlPlane = new MkeControlPlane("controller", {
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,
-    k0s: { version: "v1.36.3+k0s.2" },
+    k0s: { version: "v1.37.4+k0s.0" },
 });
 const { cluster, kubeconfig } = controlPlane;
 const workers = new MkeWorkerPool("worker", { cluster, connection, hosts: ["10.77.0.21", "10.77.0.22"] });

@@ -34,7 +34,7 @@ const { cluster } = new MkeControlPlane(
         connection,
         hosts: ["a", "b", "c"],
         bootstrap: true,
-        k0s: { version: "v1.36.3+k0s.2" },
+        k0s: { version: "v1.37.4+k0s.0" },
         // Port security drops packets with pod addresses, so Calico wraps them in VXLAN. `mtu` is the network's, usually 1450, less 50.
         k0sConfig: {
             spec: { network: { provider: "calico", calico: { mode: "vxlan", overlay: "Always", mtu: 1400 } } },

@@ -80,5 +80,5 @@ function validateMirror(value: string): string | undefined {
 function validateFileName(name: string): string | undefined {
     return /^k0s-v\d\S*\+\S+-\w+$/.test(name)
         ? undefined
-        : `contains ${quote(name)}, which is not a file name such as k0s-v1.36.3+k0s.2-amd64`;
+        : `contains ${quote(name)}, which is not a file name such as k0s-v1.37.4+k0s.0-amd64`;
 }

@@ -16,7 +16,7 @@ const FIRST_PATCH_BY_PROTOCOL: Readonly<Record<number, { readonly b: number; rea
     36: { b: 0, c: 1 },
 };
 
-/** `v1.36.3+k0s.2` → C. A version that cannot be read counts as the newest. */
+/** `v1.37.4+k0s.0` → C. A version that cannot be read counts as the newest. */
 export function membershipProtocolOf(k0sVersion: string): MembershipProtocol {
     const version = parseVersion(k0sVersion);
     if (version?.major !== 1) return "C";

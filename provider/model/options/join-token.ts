@@ -12,7 +12,7 @@ export interface WorkerTemplate extends Pick<
     readonly k0s: {
         readonly installPath: string;
         readonly mirror?: string;
-        /** By file name, such as `k0s-v1.36.3+k0s.2-amd64`. */
+        /** By file name, such as `k0s-v1.37.4+k0s.0-amd64`. */
         readonly checksums?: Readonly<Record<string, string>>;
     };
 }
