@@ -6,7 +6,7 @@ import { Engine, type EngineOptions } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
 import { skipWithout } from "../../world/support/prerequisites";
-import { publishRelease } from "../../world/sim/release";
+import { DOCUMENTED_VERSION, publishRelease } from "../../world/sim/release";
 
 /** Of one test: many times what it takes on an idle machine, because nothing here hangs by being slow. */
 export const TIME_LIMIT = "15m";
@@ -107,7 +107,7 @@ export async function startScene(
 ): Promise<EndToEndScene> {
     const sim = await startSimulation({ speed: options.speed ?? 30, flapNewNodes: options.flapNewNodes ?? true });
     ["c1", ...blank].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
-    if (options.isBlank === true) publishRelease(sim, K0S_VERSION);
+    if (options.isBlank === true) for (const version of [K0S_VERSION, DOCUMENTED_VERSION]) publishRelease(sim, version);
     else sim.bootstrapController("c1", options.config);
     const engine = await Engine.start(pulumi, { fastStart: true, ...options.engine });
     return {
