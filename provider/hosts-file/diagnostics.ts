@@ -52,9 +52,8 @@ export function formatDiagnostic(file: string, { line, column, message }: Diagno
 export function formatWarnings(file: string, warnings: readonly Diagnostic[]): string[] {
     const groups = new Map<string, { readonly first: Diagnostic; readonly lines: Set<string> }>();
     for (const warning of sortByPosition(warnings)) {
-        const group = groups.get(warning.message) ?? { first: warning, lines: new Set() };
-        if (warning.line !== group.first.line) group.lines.add(String(warning.line));
-        groups.set(warning.message, group);
+        const { first, lines } = groups.getOrInsert(warning.message, { first: warning, lines: new Set() });
+        if (warning.line !== first.line) lines.add(String(warning.line));
     }
     return [...groups.values()].map(
         ({ first, lines }) =>

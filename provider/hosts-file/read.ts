@@ -69,9 +69,5 @@ function readUpTo(path: string, limit: number): Buffer {
 
 function memoize<Args extends string[], T>(compute: (...args: Args) => T): (...args: Args) => T {
     const results = new Map<string, T>();
-    return (...args) => {
-        const key = JSON.stringify(args);
-        if (!results.has(key)) results.set(key, compute(...args));
-        return results.get(key) as T;
-    };
+    return (...args) => results.getOrInsertComputed(JSON.stringify(args), () => compute(...args));
 }

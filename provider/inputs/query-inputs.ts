@@ -94,7 +94,7 @@ function withDefaultConnection(args: RawObject): RawObject {
 }
 
 function validateServerUrl(value: string): string | undefined {
-    const isUrl = URL.canParse(value) && new URL(value).protocol === "https:";
+    const isUrl = URL.parse(value)?.protocol === "https:";
     return isUrl ? undefined : `must be a URL such as https://api.example.com:6443, got ${quote(value)}`;
 }
 

@@ -19,7 +19,7 @@ export function validateCertificate(value: string): string | undefined {
 
 export function validateDownloadUrl(value: string): string | undefined {
     if (/\s/.test(value)) return "must be a URL without spaces and line breaks";
-    const protocol = URL.canParse(value) ? new URL(value).protocol : "";
+    const protocol = URL.parse(value)?.protocol;
     return protocol === "https:" || protocol === "http:" ? undefined : "must be an http:// or https:// URL";
 }
 

@@ -24,11 +24,7 @@ export function normalizeAddress(address: string): string {
         .replace(/^\[|\]$/g, "")
         .replace(/%.*$|\.$/, "");
     if (!strippedAddress.includes(":")) return strippedAddress;
-    try {
-        return new URL(`http://[${strippedAddress}]`).hostname.replace(/^\[|\]$/g, "");
-    } catch {
-        return strippedAddress;
-    }
+    return URL.parse(`http://[${strippedAddress}]`)?.hostname.replace(/^\[|\]$/g, "") ?? strippedAddress;
 }
 
 /** Brackets an IPv6 address for use in a URL or before a colon: `10.0.0.1`, `[fd00::1]`. */
@@ -144,7 +140,7 @@ export function isSameAddress(left: string, right: string): boolean {
 /** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */
 export function hostOfUrl(url: string): string | undefined {
     const urlWithoutZone = url.replace(/%[^\]]*(?=\])/, "");
-    return URL.canParse(urlWithoutZone) ? new URL(urlWithoutZone).hostname.replace(/^\[|\]$/g, "") : undefined;
+    return URL.parse(urlWithoutZone)?.hostname.replace(/^\[|\]$/g, "");
 }
 
 /** A loopback server is the node-local load balancer. */

@@ -48,7 +48,7 @@ function summarize(run: Run, clusterId: string | undefined): string | undefined 
     const hostsByLabel = {
         "joined in this run": [...joined],
         "erased in this run": [...erased],
-        "removed in this run, without a reset": [...removed].filter((host) => !erased.has(host)),
+        "removed in this run, without a reset": [...removed.difference(erased)],
         "still to leave": listLeavingHosts(run, clusterId).filter((host) => !changes.finished.has(host)),
     };
     const evidence = Object.entries(hostsByLabel).flatMap(([label, hosts]) => {

@@ -139,7 +139,7 @@ export function buildLeafPage(pairs: readonly KeyValuePair[], id: bigint, pageSi
     page.writeUInt16LE(pairs.length, PAGE_OFFSETS.elementCount);
     page.writeUInt32LE(page.length / pageSize - 1, PAGE_OFFSETS.overflowCount);
     let dataOffset = HEADER_SIZE + pairs.length * ELEMENT_SIZE;
-    const sorted = [...pairs].sort(([a], [b]) => a.compare(b));
+    const sorted = pairs.toSorted(([a], [b]) => a.compare(b));
     for (const [index, [key, value]] of sorted.entries()) {
         const elementOffset = HEADER_SIZE + index * ELEMENT_SIZE;
         page.writeUInt32LE(dataOffset - elementOffset, elementOffset + LEAF_OFFSETS.keyDistance);

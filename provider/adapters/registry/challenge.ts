@@ -18,8 +18,8 @@ export function parseChallenge(header: string | undefined): Challenge | undefine
         ]),
     );
     const { realm = "", service, scope } = fields;
-    if (!URL.canParse(realm)) return undefined;
-    const tokenUrl = new URL(realm);
+    const tokenUrl = URL.parse(realm);
+    if (tokenUrl === null) return undefined;
     if (service !== undefined) tokenUrl.searchParams.set("service", service);
     if (scope !== undefined) tokenUrl.searchParams.set("scope", scope);
     return { scheme: "bearer", tokenUrl };

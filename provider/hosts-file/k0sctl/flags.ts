@@ -79,8 +79,7 @@ function addKubeletArguments(flags: InstallFlags, field: Field, text: string): v
 }
 
 function addSetting({ settings }: InstallFlags, field: Field, name: string, value: string): void {
-    if (!settings.has(name)) settings.set(name, value);
-    else if (settings.get(name) !== value) field.error(`${name} is given twice with different values`);
+    if (settings.getOrInsert(name, value) !== value) field.error(`${name} is given twice with different values`);
 }
 
 function addLabels({ labels }: InstallFlags, field: Field, list: string): void {
