@@ -11,15 +11,10 @@ import { type RawObject, isObject, UNKNOWN } from "../model/raw-object";
 import { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
 import type { Reporter } from "./diagnostics";
 import { type NodeDefinition, type HostList, type HostEntry, type LocalFiles, valueAt } from "./host-list";
+import type { FieldSource } from "./k0sctl/field";
 import type { Variables } from "./variables";
 
 const MAX_HOSTS = 20_000;
-
-interface ValidationSource {
-    readonly document: YamlDocument;
-    readonly report: Reporter;
-    readonly variables: Variables;
-}
 
 /** Reports an error and returns false if there are no hosts or too many. */
 export function checkHostCount(count: number, report: Reporter): boolean {
@@ -34,7 +29,7 @@ export function checkHostCount(count: number, report: Reporter): boolean {
  */
 export function validateNodes(
     hostList: HostList,
-    source: ValidationSource,
+    source: FieldSource,
     options: LocalFiles & Overrides,
 ): NodeDefinition[] {
     const resolved = readKeysAndResolvePaths(hostList, source, options);
@@ -64,7 +59,7 @@ export function validateNodes(
 
 function readKeysAndResolvePaths(
     hostList: HostList,
-    { document, report }: ValidationSource,
+    { document, report }: FieldSource,
     localFiles: LocalFiles,
 ): HostList {
     return resolveLocalFiles(hostList, (entry) => ({
@@ -84,7 +79,7 @@ function readKeysAndResolvePaths(
 function validateInputs(
     { kind, inputs, yamlPath }: Omit<HostEntry, "name">,
     hostList: HostList,
-    { document, report, variables }: ValidationSource,
+    { document, report, variables }: FieldSource,
 ): boolean {
     // `owner` identifies the Pulumi resource. The SDK sets that input later.
     const problems = check(kind, { ...(maskVariables(inputs, variables) as RawObject), owner: UNKNOWN }).failures;
@@ -100,7 +95,7 @@ function validateInputs(
     return problems.length === 0;
 }
 
-function checkUniqueAddresses(hostList: HostList, { document, report }: ValidationSource): void {
+function checkUniqueAddresses(hostList: HostList, { document, report }: FieldSource): void {
     const addressFieldOf = ({ yamlPath }: HostEntry): Path => findSourceField(hostList, document, yamlPath, ["host"]);
     for (const [duplicate, first] of findDuplicates(hostList.hosts, addressOf)) {
         const { line } = document.textPositionOf(addressFieldOf(first));
@@ -111,7 +106,7 @@ function checkUniqueAddresses(hostList: HostList, { document, report }: Validati
     }
 }
 
-function checkUniqueNames({ hosts }: HostList, { document, report }: ValidationSource): void {
+function checkUniqueNames({ hosts }: HostList, { document, report }: FieldSource): void {
     for (const [host, first] of findDuplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
         // `checkUniqueAddresses` already reports a repeated address.
         if (addressOf(host) === addressOf(first)) continue;

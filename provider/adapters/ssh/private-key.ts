@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { type ParsedKey, utils } from "ssh2";
 import { messageOf } from "../../basics/errors";
 import { findKeyFormatProblem } from "../../basics/key-format";
+import { encode } from "./openssh/client/wire";
 
 /** A parsed key, or the reason why it is unusable. The reason never quotes the key. */
 export type KeyParseResult = { readonly key: ParsedKey } | { readonly unusable: string };
@@ -63,34 +64,25 @@ function encodeOpenSshEd25519(key: KeyObject): string {
     const secret = Buffer.concat([Buffer.from(d, "base64url"), publicKey]);
     const privateSection = Buffer.concat([
         Buffer.alloc(8),
-        encodeField(type),
-        encodeField(publicKey),
-        encodeField(secret),
-        encodeField(), // The key's comment.
+        encode(type, publicKey, secret),
+        encode(""), // The key's comment.
     ]);
     // The bytes 1, 2, 3, … pad the section to a multiple of eight.
     const paddingLength = (8 - (privateSection.length % 8)) % 8;
     const padding = Buffer.from(Array.from({ length: paddingLength }, (_, index) => index + 1));
-    const noneField = encodeField(Buffer.from("none"));
+    const noneField = encode("none");
     const keyCount = Buffer.from([0, 0, 0, 1]);
     const body = Buffer.concat([
         Buffer.from("openssh-key-v1\0"),
         noneField, // The cipher.
         noneField, // The key derivation function.
-        encodeField(), // That function's options.
+        encode(""), // That function's options.
         keyCount,
-        encodeField(Buffer.concat([encodeField(type), encodeField(publicKey)])),
-        encodeField(Buffer.concat([privateSection, padding])),
+        encode(encode(type, publicKey)),
+        encode(Buffer.concat([privateSection, padding])),
     ]);
     const lines = body.toString("base64").match(/.{1,70}/g) ?? [];
     return ["-----BEGIN OPENSSH PRIVATE KEY-----", ...lines, "-----END OPENSSH PRIVATE KEY-----", ""].join("\n");
-}
-
-/** Encodes a string in SSH's wire format: a four-byte length, then the content. */
-function encodeField(content: Buffer = Buffer.alloc(0)): Buffer {
-    const length = Buffer.alloc(4);
-    length.writeUInt32BE(content.length);
-    return Buffer.concat([length, content]);
 }
 
 /** Matches only a plausible algorithm name, because the name is quoted and a damaged key can have any bytes there. */

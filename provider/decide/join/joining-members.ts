@@ -4,7 +4,7 @@ import { type ClusterFacts, type Member, memberIdToHex } from "../../model/clust
 import type { OperationRecord } from "../../model/host";
 import { recordedControllers, type RecordedNode } from "../identity/recorded-nodes";
 
-function isTargetOf({ nodeName, target }: OperationRecord, { name, peerHosts }: Member): boolean {
+export function isTargetOf({ nodeName, target }: OperationRecord, { name, peerHosts }: Member): boolean {
     return nodeName === name || haveCommonAddress([target], peerHosts);
 }
 

@@ -2,6 +2,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import type { DeclaredNode } from "../../model/program/manifest";
+import { isTargetOf } from "./joining-members";
 
 /**
  * The etcd members whose join is unfinished, and whose host the program still declares. A member that the program has
@@ -14,7 +15,5 @@ export function findUnfinishedJoiners(
 ): Member[] {
     const declaredHosts = declaredNodes.flatMap(({ host }) => host ?? []);
     const joins = records.filter(({ kind, target }) => kind === "add" && haveCommonAddress([target], declaredHosts));
-    return members.filter(({ name, peerHosts }) =>
-        joins.some(({ nodeName, target }) => nodeName === name || haveCommonAddress([target], peerHosts)),
-    );
+    return members.filter((member) => joins.some((join) => isTargetOf(join, member)));
 }

@@ -5,7 +5,7 @@ import type { Reporter } from "../diagnostics";
 import { valueAt } from "../host-list";
 import { describeUnsetVariable, type Variables } from "../variables";
 
-interface FieldSource {
+export interface FieldSource {
     readonly document: YamlDocument;
     readonly report: Reporter;
     readonly variables: Variables;
