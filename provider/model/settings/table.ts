@@ -235,12 +235,11 @@ export function isClusterWideField(name: string): boolean {
     return name.startsWith("spec.") && !isBelowAny(name, FILE_ONLY_FIELDS);
 }
 
-/** With dynamic configuration, k0s reads these fields from both places. */
-const TWICE_READ_FIELDS = [AGENT_PORT, ...below("spec.", "konnectivity.adminPort featureGates network.podCIDR")];
-
-/** Whether the setting needs a restart even with dynamic configuration. */
+/** Whether the setting needs a restart even with dynamic configuration. Konnectivity's ports and the feature gates are read from both places. */
 export function isReadAtStart(name: string): boolean {
-    return !isClusterWideField(name) || isBelowAny(name, TWICE_READ_FIELDS);
+    return (
+        !isClusterWideField(name) || isBelowAny(name, [AGENT_PORT, "spec.konnectivity.adminPort", "spec.featureGates"])
+    );
 }
 
 /** k0s's defaults for the settings whose change is refused, has a warning or reaches the workers. Writing one out is no change. */

@@ -72,12 +72,6 @@ describe("a field of k0sConfig", () => {
         }
     }
 
-    it("differs if only the ClusterConfig object has the pod CIDR, which k0s 1.37 reads from k0s.yaml", () => {
-        const declared = { spec: { network: { podCIDR: "10.200.0.0/16" } } };
-        const actual = { config: {}, clusterConfig: declared };
-        assert.equal(findDifferingFields(listFields(declared), actual, ["--enable-dynamic-config=true"]).length, 1);
-    });
-
     it("is in place on a controller that has joined with it, for each shape of k0s.yaml", () => {
         for (const { name, text } of readConfigFixtures()) {
             const declared = objectOrEmpty(parseK0sYaml(text));
