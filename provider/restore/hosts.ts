@@ -10,7 +10,7 @@ import { InputError } from "../basics/errors";
 import { haveCommonAddress } from "../model/addresses";
 import { lastFlagValue, nodeIps } from "../model/machine/flags";
 import type { Directories } from "../model/host";
-import type { NodeInputs } from "../model/inputs";
+import type { Connection, NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
 import { RESTORING_OWNER } from "../model/recovery/restore";
 
@@ -75,10 +75,9 @@ export function resolveRestoreHosts(
         if (!resolvedHosts.some(({ addresses }) => haveCommonAddress(addresses, [host])))
             resolvedHosts.push(buildHostFromTemplate(host, connection));
 
-    const { hostKey: _, ...credentials } = templateController.inputs.connection;
     const target =
         resolvedHosts.find(({ inputs }) => haveCommonAddress([inputs.host], [targetAddress])) ??
-        buildHostFromTemplate(targetAddress, credentials);
+        buildHostFromTemplate(targetAddress, withoutDestination(templateController.inputs.connection));
     if (target.inputs.role === "worker")
         throw new InputError({
             stage: "reading the hosts",
@@ -87,6 +86,17 @@ export function resolveRestoreHosts(
         });
     const inputs = buildTargetInputs(target, templateController, archive, k0sBinary);
     return { target: { ...target, inputs }, others: resolvedHosts.filter((resolvedHost) => resolvedHost !== target) };
+}
+
+/** For another machine. With the template's `HostName`, the restore would reset the template's machine instead. */
+function withoutDestination({ hostKey: _, ...connection }: Connection): Connection {
+    const { openSsh } = connection;
+    if (typeof openSsh !== "object" || openSsh.options === undefined) return connection;
+    // `%h` stands for whichever host is dialled.
+    const options = Object.entries(openSsh.options).filter(
+        ([name, value]) => !/^host(name|keyalias)$/i.test(name) || value.includes("%h"),
+    );
+    return { ...connection, openSsh: { ...openSsh, options: Object.fromEntries(options) } };
 }
 
 function buildTargetInputs(

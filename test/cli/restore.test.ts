@@ -3,10 +3,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, it } from "mocha";
+import { readArchive } from "../../provider/adapters/backup/archive";
 import { type TarEntry, packTarGz } from "../../provider/adapters/backup/tar";
 import { buildRestoredFlags } from "../../provider/adapters/k0s/restored-flags";
 import { encryptWithPassphrase } from "../../provider/adapters/local/age";
 import { completeInputs } from "../../provider/inputs/check";
+import { resolveRestoreHosts } from "../../provider/restore/hosts";
 import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
@@ -47,6 +49,20 @@ describe("pulumi-mke restore", function () {
         assert.match(ended.stdout + ended.stderr, expected);
         assert.deepEqual([ended.code, writesIn(sim, since)], [code, []]);
     }
+
+    it("does not reach an unlisted --on machine through the HostName of a listed controller", async () => {
+        const options = { HostName: "10.0.0.1", HostKeyAlias: "c1", ProxyJump: "jump" };
+        const inputs = completeInputs("controller", {
+            host: "c1",
+            connection: { openSsh: { options } },
+            cluster: { controllers: ["c1"] },
+        });
+        const opened = await readArchive(archive, process.env[PASSPHRASE]);
+        const { target, others } = resolveRestoreHosts([{ inputs }], "10.0.0.4", opened, undefined);
+        opened.close();
+        assert.deepEqual(target.inputs.connection.openSsh, { options: { ProxyJump: "jump" } });
+        assert.deepEqual(others[0]?.inputs.connection.openSsh, { options });
+    });
 
     async function editArchive(edit: (entry: TarEntry) => TarEntry[]): Promise<void> {
         writeFileSync(
