@@ -1,6 +1,6 @@
 /** Removes the encryption and compression around a backup's tar stream. */
 import { pipeline, Readable } from "node:stream";
-import { createGunzip, createZstdDecompress } from "node:zlib";
+import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 import { AGE_HEADER, ARMOR_HEADER, decryptWithPassphrase, decodeArmor } from "../local/age";
 import { peek } from "../local/peek";
 
@@ -8,7 +8,14 @@ import { peek } from "../local/peek";
 export class UnreadableArchiveError extends Error {}
 
 const PEEK_BYTES = 512;
-const DECOMPRESSOR_BY_MAGIC = { "1f8b": createGunzip, "28b52ffd": createZstdDecompress };
+const chunkSize = 1 << 18;
+/** The largest window of `zstd --long`. */
+const ZSTD_PARAMETERS = { [constants.ZSTD_d_windowLogMax]: 31 };
+const DECOMPRESSORS = [
+    { magic: /^1f8b/, create: () => createGunzip({ chunkSize }) },
+    // pzstd begins with a skippable frame.
+    { magic: /^(28b52ffd|5.2a4d18)/, create: () => createZstdDecompress({ chunkSize, params: ZSTD_PARAMETERS }) },
+];
 const UNSUPPORTED_FORMAT_MAGIC = { zip: "504b0304", xz: "fd377a585a00", bzip2: "425a68" };
 
 /**
@@ -21,11 +28,11 @@ export async function unwrapTar(
 ): Promise<AsyncIterable<Buffer>> {
     const { head, stream } = await peek(input, PEEK_BYTES);
     const hex = head.toString("hex");
-    const [, createDecompressor] = Object.entries(DECOMPRESSOR_BY_MAGIC).find(([magic]) => hex.startsWith(magic)) ?? [];
-    if (createDecompressor !== undefined) {
+    const decompressor = DECOMPRESSORS.find(({ magic }) => magic.test(hex));
+    if (decompressor !== undefined) {
         const compressed = Readable.from(stream, { objectMode: false });
         // The callback can ignore errors, because `pipeline` also passes them to the reader of `unzipped`.
-        const unzipped = pipeline(compressed, createDecompressor({ chunkSize: 1 << 18 }), () => undefined);
+        const unzipped = pipeline(compressed, decompressor.create(), () => undefined);
         return unwrapTar(unzipped, passphrase);
     }
     if (head.toString().trimStart().startsWith(ARMOR_HEADER)) return unwrapTar(decodeArmor(stream), passphrase);

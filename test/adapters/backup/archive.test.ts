@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } fr
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { constants, gunzipSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { constants, createZstdCompress, gunzipSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { Header } from "tar";
 import { type Archive, readArchive } from "../../../provider/adapters/backup/archive";
@@ -103,6 +103,15 @@ describe("reading a backup archive", function () {
             assert.deepEqual(expected.slice(2, 6), ["pki", "pki/ca.crt", "pki/etcd", "pki/etcd/ca.crt"]);
         });
     }
+
+    it("accepts what pzstd and `zstd --long=30` write", async () => {
+        const plain = gunzipSync(packed());
+        const skippableFrame = Buffer.from("502a4d180400000000000000", "hex");
+        const params = { [constants.ZSTD_c_windowLog]: 30 };
+        const long = await buffer(Readable.from([plain]).pipe(createZstdCompress({ params })));
+        for (const content of [Buffer.concat([skippableFrame, zstd(plain)]), long])
+            assert.equal(await read(content, ({ facts }) => facts.clusterId), "uid");
+    });
 
     it("names a compression that it cannot read", async () => {
         await assert.rejects(
