@@ -37,6 +37,14 @@ describe("the fields of k0sctl 0.35", () => {
             { installFlags: ["--no-taints"] },
             /becomes the flag --no-taints/,
         ],
+        "the control-plane taint, which k0s adds itself": [
+            withFields(`taints: { apply: ["${TAINT}:NoSchedule", a:NoSchedule] }`),
+            { taints: ["a:NoSchedule"] },
+        ],
+        "that taint with noTaints": [
+            withFields(`noTaints: true, taints: { apply: ["${TAINT}:NoSchedule"] }`),
+            { taints: [`${TAINT}:NoSchedule`] },
+        ],
         "a label of the kubelet": [
             withFields("labels: { apply: [kubernetes.io/os=linux] }"),
             { labels: undefined },

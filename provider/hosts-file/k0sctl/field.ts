@@ -152,8 +152,7 @@ export class Field {
     }
 
     /** A YAML 1.1 integer, in which a leading zero means octal. Other text is returned for validation to reject. */
-    integer(): number | string | undefined {
-        const text = this.text();
+    integer(text = this.text()): number | string | undefined {
         const digits = (text ?? "").replace(/^\+|_/g, "").replace(/^0(?=[0-7]+$)/, "0o");
         return /^\d/.test(digits) && Number.isInteger(Number(digits)) ? Number(digits) : text;
     }
@@ -176,8 +175,10 @@ export class Field {
         if (isMissing(this.value)) return this.value;
         const text = this.text() ?? "";
         if (!this.source.document.isUnquoted(this.path)) return text;
-        if (TRUE.test(text) || FALSE.test(text)) return TRUE.test(text);
-        const integer = this.integer();
+        const expanded = this.expandVariables(text);
+        // A generated program would read a variable as a string, so a boolean or an integer is resolved now.
+        if (TRUE.test(expanded) || FALSE.test(expanded)) return this.boolean();
+        const integer = this.integer(/^\d+$/.test(expanded) ? this.resolveNow() : text);
         return typeof integer === "number" ? integer : this.parsed;
     }
 

@@ -9,7 +9,7 @@ import { type ConnectionOptions, readConnection } from "./connection";
 import type { Field } from "./field";
 import { type InstallFlags, readFlags } from "./flags";
 import { readHostConfig } from "./host-config";
-import { readNodeMetadata } from "./node-metadata";
+import { CONTROL_PLANE_TAINT_TEXT, readNodeMetadata } from "./node-metadata";
 import { readUploads } from "./uploads";
 
 export interface HostOptions extends ConnectionOptions {
@@ -41,7 +41,12 @@ export function readHost(entry: Field, options: HostOptions): HostEntry | undefi
     const role = readRole(entry, flags);
     const name = entry.child("hostname").text();
     const { controlPlaneTaintDeletion, labels, taints } = readNodeMetadata(entry, flags);
-    const installFlags = addProfileFlag(entry.child("profile"), flags.passThrough, role);
+    const withProfile = addProfileFlag(entry.child("profile"), flags.passThrough, role);
+    const installFlags = addNoTaintsFlag(entry.child("noTaints"), controlPlaneTaintDeletion, withProfile, role);
+    // k0s adds this taint itself, and Kubernetes rejects a Node that has a taint twice.
+    const hasOwnTaint = role === "controller+worker" && !flagNames(installFlags).includes("--no-taints");
+    const isRedundant = (taint: string): boolean =>
+        hasOwnTaint && taint === CONTROL_PLANE_TAINT_TEXT && !flags.taints.includes(taint);
     const inputs = omitUndefined({
         host: target?.host,
         role: role === "worker" ? undefined : role,
@@ -52,11 +57,9 @@ export function readHost(entry: Field, options: HostOptions): HostEntry | undefi
         ...keepKubeletInputs(entry, role, {
             kubeletRootDir: readDirectory(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
             labels: undefinedIfEmpty(labels),
-            taints: undefinedIfEmpty(taints),
+            taints: undefinedIfEmpty(taints.filter((taint) => !isRedundant(taint))),
         }),
-        installFlags: undefinedIfEmpty(
-            addNoTaintsFlag(entry.child("noTaints"), controlPlaneTaintDeletion, installFlags, role),
-        ),
+        installFlags: undefinedIfEmpty(installFlags),
         environment: entry.child("environment").textMap(),
         files: readUploads(entry.child("files"), options.localFiles),
         k0s: undefinedIfEmpty(readK0sInput(entry, options.version)),

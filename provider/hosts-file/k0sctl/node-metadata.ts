@@ -10,6 +10,8 @@ interface NodeMetadata {
     readonly controlPlaneTaintDeletion: Field | undefined;
 }
 
+export const CONTROL_PLANE_TAINT_TEXT = "node-role.kubernetes.io/control-plane:NoSchedule";
+
 export function readNodeMetadata(entry: Field, flags: InstallFlags): NodeMetadata {
     const labels = applyEdits(
         entry.child("labels"),
@@ -19,7 +21,7 @@ export function readNodeMetadata(entry: Field, flags: InstallFlags): NodeMetadat
     return {
         labels: Object.fromEntries(labels.items.map((label) => splitOnce(label, /=/))),
         taints: taints.items,
-        controlPlaneTaintDeletion: taints.findDeletion("node-role.kubernetes.io/control-plane:NoSchedule"),
+        controlPlaneTaintDeletion: taints.findDeletion(CONTROL_PLANE_TAINT_TEXT),
     };
 }
 
