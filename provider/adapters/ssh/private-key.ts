@@ -43,9 +43,9 @@ function parsePkcs8(key: string, passphrase: string | undefined): KeyParseResult
 function exportForSsh2(key: KeyObject): string | undefined {
     switch (key.asymmetricKeyType) {
         case "rsa":
-            return key.export({ type: "pkcs1", format: "pem" }).toString();
+            return key.export({ type: "pkcs1", format: "pem" });
         case "ec":
-            return key.export({ type: "sec1", format: "pem" }).toString();
+            return key.export({ type: "sec1", format: "pem" });
         case "ed25519":
             return encodeOpenSshEd25519(key);
         default:
