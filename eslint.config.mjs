@@ -36,6 +36,7 @@ export default tseslint.config(
         files: [
             ...["sdk/stub.ts", "sdk/program-sdk.ts", "sdk/functions.ts", "sdk/hosts-file.ts"],
             "sdk/components/empty-control-plane.ts",
+            ...["sdk/machines/hooks.ts", "sdk/machines/final-check.ts"],
             ...[
                 "provider/node-provider.ts",
                 "provider/bootstrap-provider.ts",

@@ -4,6 +4,7 @@ import { listedHostsOf } from "../provider/inputs/controllers";
 import { haveCommonAddress } from "../provider/model/addresses";
 import type { NodeKind } from "../provider/model/inputs";
 import { asNonEmptyString, isList, objectOrEmpty } from "../provider/model/raw-object";
+import type { NodeArgs } from "./args";
 import { oncePerRun } from "./program-run";
 import { sdk } from "./program-sdk";
 import { internalsOf, isMocked } from "./sdk-internals";
@@ -13,8 +14,9 @@ interface Declaration {
     readonly owner: string;
     readonly component: string | undefined;
     readonly resource: pulumi.CustomResource & { readonly cluster: unknown; readonly hostKey: pulumi.Output<unknown> };
+    readonly ignoreChanges: readonly string[] | undefined;
     /** As the program has passed them. */
-    readonly args: { readonly host: pulumi.Input<string>; readonly cluster: unknown; readonly connection?: unknown };
+    readonly args: Pick<NodeArgs, "host" | "triggers" | "connection" | "onUnreachable"> & { readonly cluster: unknown };
 }
 
 /** These fields are set as their outputs resolve. Waiting for them could deadlock: a node may depend on the function. */
@@ -22,21 +24,27 @@ export interface DeclaredNode extends Declaration {
     host?: string | undefined;
     /** The resources that `host` comes from. */
     machines?: ReadonlySet<pulumi.Resource>;
+    /** The URNs of the resources that the node follows through `host` or `triggers`. */
+    sourceUrns?: readonly string[];
     hasJoined?: boolean;
     /** The input `connection.hostKey`, or else the key that the node pins after its step in this run. */
     hostKey?: string | undefined;
 }
 
-const declaredNodes = oncePerRun((): DeclaredNode[] => []);
+export const declaredNodes = oncePerRun((): DeclaredNode[] => []);
 
 export function declareNode(node: DeclaredNode): void {
     if (isMocked()) return;
     declaredNodes().push(node);
-    if (node.kind === "worker") return;
     const host = internalsOf(sdk.output(node.args.host));
     const watch = async (): Promise<void> => {
         [node.host, node.machines] = await Promise.all([host.promise(), host.allResources()]);
         node.hasJoined = (await internalsOf(node.resource.id).isKnown) && !sdk.runtime.isDryRun();
+    };
+    const watchSources = async (): Promise<void> => {
+        const links = internalsOf(sdk.output(listLinkInputs(node.ignoreChanges).map((name) => node.args[name])));
+        const urns = [...(await links.allResources())].map(({ urn }) => internalsOf(urn).promise());
+        node.sourceUrns = (await Promise.all(urns)).filter((urn) => urn !== undefined);
     };
     const watchHostKey = async (): Promise<void> => {
         const connection = await internalsOf(sdk.output(node.args.connection)).promise();
@@ -44,7 +52,14 @@ export function declareNode(node: DeclaredNode): void {
         node.hostKey ??= asNonEmptyString(await internalsOf(node.resource.hostKey).promise());
     };
     // The node's own registration reports a failed output.
-    Promise.all([watch(), watchHostKey()]).catch(() => undefined);
+    Promise.all([watch(), watchSources(), node.kind === "controller" && watchHostKey()]).catch(() => undefined);
+}
+
+/** The inputs through which a node can follow its machine. */
+export function listLinkInputs(ignoreChanges: readonly string[] = []): ("host" | "triggers")[] {
+    return (["host", "triggers"] as const).filter(
+        (name) => !ignoreChanges.some((path) => path === "*" || path.startsWith(name)),
+    );
 }
 
 export function declaredControllers(): DeclaredNode[] {

@@ -13,7 +13,6 @@ import { readStoredState } from "./stored-state";
 /** `hasIdentifier` is by the name of each provider that the program has declared since its first request. */
 const usage = oncePerRun(() => ({ requestCount: 0, hasIdentifier: new Map<string, boolean>() }));
 
-/** Only a program that requests a kubeconfig pays for reading the state. */
 export function noteKubeconfigRequest(): void {
     if (isMocked() || ++usage().requestCount > 1) return;
     const { hasIdentifier } = usage();

@@ -28,7 +28,7 @@ interface ResourceInternals {
  * Casts `object` to `T`, and throws if a named member is missing. Any SDK release may drop a private member. Safety
  * checks depend on these members, so the program must not continue without them.
  */
-function requireMembers<T>(object: object, names: readonly (keyof T & string)[]): T {
+export function requireMembers<T>(object: object, names: readonly (keyof T & string)[]): T {
     // Use `in`, because an Output is a proxy that returns a value for any property name.
     const missing = names.filter((name) => !(name in object));
     if (missing.length === 0) return object as T;

@@ -2,47 +2,58 @@
  * The stack's state, as a program sees it. The engine supplies it, because an inline program does not have the CLI's
  * environment, and because `pulumi stack export` leaves kubeconfigs encrypted. It has no inputs and no pending deletes.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { messageOf } from "../provider/basics/errors";
 import { formatMessage } from "../provider/basics/message";
-import { isKubernetesProvider } from "../provider/model/program/kubernetes-providers";
-import { isNodeUrn, stackOfOwner } from "../provider/model/program/owner";
+import { stackOfOwner } from "../provider/model/program/owner";
 import { type StoredResource, toStoredResource } from "../provider/model/program/stack-state";
-import { isList, isObject, objectAt, objectOrEmpty } from "../provider/model/raw-object";
+import { isList, isObject, objectAt, objectOrEmpty, type RawObject } from "../provider/model/raw-object";
 import { buildOwnerId } from "./owner";
 import { oncePerRun } from "./program-run";
 import { loadSdkModule, sdk, sdkRequire } from "./program-sdk";
 import { warn } from "./warn";
 
-/** The nodes, the Kubernetes providers and the stack itself. Empty, with a warning, if the state cannot be read. */
-export const readStoredState = oncePerRun(async (): Promise<readonly StoredResource[]> => {
-    try {
-        return Object.entries(objectAt(await requestOutputs(), "outputs")).flatMap(([urn, resource]) => {
-            const { type, outputs } = objectOrEmpty(resource);
-            const isNeeded = isNodeUrn(urn) || isKubernetesProvider(urn) || type === "pulumi:pulumi:Stack";
-            return isNeeded ? toStoredResource({ urn, custom: true, outputs: withoutSecretMarks(outputs) }) : [];
-        });
-    } catch (error) {
-        const what = "the stack's state cannot be read, so only `clusterIdentifier` protects a Kubernetes provider";
+const RETRY_PAUSES_MS = [50, 200, 500, 2000];
+
+/** Empty, with a warning, if the state cannot be read. */
+export const readStoredState = oncePerRun(() =>
+    requestStoredState().catch(async (error: unknown) => {
+        const what = "the stack's state cannot be read, so this run may not protect machines and Kubernetes providers";
         await warn(formatMessage({ what, evidence: messageOf(error) }));
         return [];
+    }),
+);
+
+/** The state as it is now. A read can fail while the engine writes a checkpoint, so it is repeated. */
+export async function requestStoredState(): Promise<readonly StoredResource[]> {
+    for (const pause of RETRY_PAUSES_MS) {
+        const resources = await requestOnce().catch(() => sleep(pause, undefined));
+        if (resources !== undefined) return resources;
     }
-});
+    return requestOnce();
+}
+
+async function requestOnce(): Promise<readonly StoredResource[]> {
+    const stackName = stackOfOwner(buildOwnerId("", undefined));
+    const resources = objectAt(await invokeEngine("readStackResourceOutputs", { stackName }), "outputs");
+    return Object.entries(resources).map(([urn, resource]) =>
+        toStoredResource({ urn, custom: true, outputs: objectOrEmpty(resource)["outputs"] }),
+    );
+}
 
 /** The SDK's `invoke` would construct every resource that a stored output refers to, and fail for undeclared ones. */
-async function requestOutputs(): Promise<unknown> {
+export async function invokeEngine(name: string, args: object): Promise<RawObject> {
     const { ResourceInvokeRequest } = loadSdkModule("proto/resource_pb") as {
         ResourceInvokeRequest: new () => Request;
     };
     const { Struct } = sdkRequire()("google-protobuf/google/protobuf/struct_pb") as {
         Struct: { fromJavaScript(value: object): object };
     };
-    const request = new ResourceInvokeRequest()
-        .setTok("pulumi:pulumi:readStackResourceOutputs")
-        .setArgs(Struct.fromJavaScript({ stackName: stackOfOwner(buildOwnerId("", undefined)) }));
+    const request = new ResourceInvokeRequest().setTok(`pulumi:pulumi:${name}`).setArgs(Struct.fromJavaScript(args));
     const monitor = sdk.runtime.getMonitor() as unknown as Monitor;
     const response = await promisify(monitor.invoke.bind(monitor))(request);
-    return response.getReturn()?.toJavaScript();
+    return objectOrEmpty(withoutSecretMarks(response.getReturn()?.toJavaScript()));
 }
 
 interface Request {
@@ -58,7 +69,7 @@ interface InvokeResponse {
     getReturn(): { toJavaScript(): unknown } | undefined;
 }
 
-function withoutSecretMarks(value: unknown): unknown {
+export function withoutSecretMarks(value: unknown): unknown {
     if (isList(value)) return value.map(withoutSecretMarks);
     if (!isObject(value)) return value;
     if (sdk.runtime.isRpcSecret(value)) return withoutSecretMarks(value["value"]);

@@ -2,11 +2,11 @@
  * Pulumi removes a node ahead of its machine only if the node's stored `host` or `triggers` comes from that machine. With
  * a literal `host` and `dependsOn`, a new image would terminate every machine while it is a member (safety.md 32).
  */
-import { shellQuoteIfNeeded } from "../basics/shell";
-import { ownsAddress } from "../decide/inventory/machine-resource";
+import { addressesOfNode, ownsAddress } from "../decide/inventory/machine-resource";
 import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { haveCommonAddress } from "../model/addresses";
 import { needsRebuild } from "../model/drift";
+import { ADD_TRIGGERS_ADVICE, excludeCommand } from "../model/program/machine-advice";
 import { isNodeUrn } from "../model/program/owner";
 import { previewsLive } from "../model/program/preview-mode";
 import { nameOfUrn, willCheck } from "../model/program/selection";
@@ -35,7 +35,7 @@ export async function requireRemovalBeforeMachine(run: Run, node: NodeInPreview)
     );
     const storedNode = existing.find(({ outputs }) => outputs["token"] === old.token);
     if (storedNode === undefined) return;
-    const addresses = addressesOf({ ...old });
+    const addresses = addressesOfNode({ ...old });
     const machine = existing
         .filter(
             ({ urn, isComponent, retainOnDelete }) =>
@@ -45,7 +45,7 @@ export async function requireRemovalBeforeMachine(run: Run, node: NodeInPreview)
     if (machine === undefined || (await isDown(run, node))) return;
     const name = JSON.stringify(nameOfUrn(machine.urn));
     throw notReplacedError(old.host, `its machine ${name} would be replaced while the node is still in the cluster`, [
-        "Revert the machine's change, add the machine's ID to the node's `triggers`, and run `pulumi up`. Then change the machine.",
+        ADD_TRIGGERS_ADVICE,
         inputsFromOutputs(old).triggers.length === 0
             ? "Adding `triggers` replaces nothing."
             : "Changing its existing `triggers` erases the node; to avoid that, delete them in an `up` before.",
@@ -110,7 +110,7 @@ export async function requireOrderedDeletes(
             `Pulumi would delete its old machine ${name} without waiting for the node to leave the cluster`,
             [
                 "A run has skipped the node in the middle of a replacement. Let the old nodes leave first, then repeat this run:",
-                `    pulumi up ${[...new Set(urns)].map((urn) => `--exclude ${shellQuoteIfNeeded(urn)}`).join(" ")}`,
+                `    ${excludeCommand(urns)}`,
             ],
         );
     }
@@ -125,7 +125,7 @@ function findMachinesAfter(node: StoredResource, resources: readonly StoredResou
             ({ urn, isPendingDelete, retainOnDelete }) =>
                 isPendingDelete && !retainOnDelete && node.dependencies.includes(urn),
         )
-        .filter((machine) => ownsAddress(machine, addressesOf(node.outputs)));
+        .filter((machine) => ownsAddress(machine, addressesOfNode(node.outputs)));
 }
 
 /**
@@ -141,8 +141,4 @@ function isReplacedAgain(
     const successors = resources.slice(0, resources.indexOf(node)).filter((resource) => resource.urn === urn);
     const newHost = asKnownString(news["host"]);
     return newHost === undefined || successors.some((one) => one.isPendingDelete || !ownsAddress(one, [newHost]));
-}
-
-function addressesOf({ host, privateAddress, peerAddress }: RawObject): string[] {
-    return [host, privateAddress, peerAddress].flatMap((address) => asString(address)?.split(",") ?? []);
 }

@@ -1,8 +1,8 @@
 /** Pulumi's protocol does not tell a provider about `--target`, so this reads the CLI's own command line. */
 import { execFileSync } from "node:child_process";
-import { readFileSync, realpathSync } from "node:fs";
+import { readdirSync, readFileSync, realpathSync } from "node:fs";
 import { engineAddress } from "../../basics/engine";
-import { parsePulumiCommand } from "../../model/program/pulumi-command";
+import { parsePulumiCommand, parseStackFlag } from "../../model/program/pulumi-command";
 
 /** A shell script starts the provider, and a version manager may wrap `node`. */
 const MAX_ANCESTORS = 8;
@@ -23,6 +23,26 @@ let cached: { readonly engine: EngineProcess | undefined } | undefined;
 /** Undefined if they cannot be read. They may hold secrets, such as the value of `--config`. */
 export function readEngineArguments(): readonly string[] | undefined {
     return readEngine()?.args;
+}
+
+/** For a program that the CLI has started. `address` is the engine's. */
+export function readArgumentsOfAncestor(address: string): readonly string[] | undefined {
+    return findEngine(process.ppid, address, readProcess)?.args;
+}
+
+/** For an inline program, which starts a CLI for each stack. Undefined on systems other than Linux. */
+export function readArgumentsOfChild(stack: string): readonly string[] | undefined {
+    const children = (process.platform === "linux" ? readdirSync("/proc") : []).flatMap((name) => {
+        try {
+            const { parentId, argv } = readProcess(Number(name));
+            return parentId === process.pid && argv.some((word) => word.startsWith("--client=")) ? [argv.slice(1)] : [];
+        } catch {
+            // Not a process, or one that has exited.
+            return [];
+        }
+    });
+    const matching = children.filter((args) => (parseStackFlag(args) ?? stack).split("/").at(-1) === stack);
+    return matching.length === 1 ? matching[0] : undefined;
 }
 
 /** The CLI's working directory, after `--cwd`. Undefined if it cannot be read, as on Windows. */

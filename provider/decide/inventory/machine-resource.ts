@@ -1,7 +1,10 @@
 /** Recognises the resource of a node's machine in the stack's state, whichever provider manages it. */
 import { matchesAnyOf } from "../../model/addresses";
+import { typeOfUrn } from "../../model/program/owner";
 import type { StoredResource } from "../../model/program/stack-state";
-import { isObject } from "../../model/raw-object";
+import { asString, isObject, type RawObject } from "../../model/raw-object";
+
+type Resource = Pick<StoredResource, "urn" | "outputs">;
 
 /** These resources refer to a machine's address, often under a name such as `address` or `ipAddress`. */
 const REFERRING_TYPE =
@@ -15,9 +18,17 @@ const OWN_ADDRESS_FIELD =
 const FREE_FORM_FIELD = /^(connection|environment|labels|metadata|tags|tagsAll|triggers)$/;
 
 /** True if the resource has one of these addresses as its own, as an instance does. */
-export function ownsAddress({ urn, outputs }: StoredResource, addresses: readonly string[]): boolean {
-    const type = urn.split("::")[2]?.split("$").at(-1) ?? "";
-    return !REFERRING_TYPE.test(type) && matchesAnyOf(addresses)(listOwnAddresses(outputs, ""));
+export function ownsAddress(resource: Resource, addresses: readonly string[]): boolean {
+    return matchesAnyOf(addresses)(ownAddressesOf(resource));
+}
+
+export function ownAddressesOf({ urn, outputs }: Resource): string[] {
+    return REFERRING_TYPE.test(typeOfUrn(urn)) ? [] : listOwnAddresses(outputs, "");
+}
+
+/** The addresses in a node's outputs. */
+export function addressesOfNode({ host, privateAddress, peerAddress }: RawObject): string[] {
+    return [host, privateAddress, peerAddress].flatMap((address) => asString(address)?.split(",") ?? []);
 }
 
 function listOwnAddresses(value: unknown, field: string): string[] {

@@ -42,8 +42,13 @@ export function nodeResourceType(kind: NodeKind): string {
     return `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
 }
 
+/** Without the types of its parents. */
+export function typeOfUrn(urn: string): string {
+    return urn.split("::")[2]?.split("$").at(-1) ?? "";
+}
+
 export function isNodeUrn(urn: string): boolean {
-    const type = urn.split("::")[2]?.split("$").at(-1);
+    const type = typeOfUrn(urn);
     return type === nodeResourceType("controller") || type === nodeResourceType("worker");
 }
 

@@ -107,15 +107,11 @@ describeEngine("replacing machines that keep their addresses, with the program o
         );
     });
 
-    it("stops at the first machine if a run without a preview adds triggers together with the image @long", async () => {
+    it("ends no machine if a run without a preview adds triggers together with the image @long", async () => {
         const scene = await settled(GUIDE.replace(FIXED_HOST, "host: privateIp"));
-        await assert.rejects(up(scene, GUIDE, "new"), /first `triggers`, but its machine was replaced|host key/);
-        assert.equal(cloud.ended.length, 1);
-        const reverted = GUIDE.replace('config.require("ami")', 'privateIp === addresses[0] ? "new" : "old"');
-        await scene.engine.refresh();
-        // The new machine's host key needs a confirmation.
-        await up(scene, reverted.replace(FIXED_HOST, `${FIXED_HOST}, onUnreachable: "remove-from-cluster"`), "old");
-        assert.deepEqual([scene.sim.memberNames().sort(), cloud.ended.length], [[...NAMES], 1]);
+        await assert.rejects(up(scene, GUIDE, "new"), /still runs the node c1/);
+        await up(scene, GUIDE, "old");
+        assert.deepEqual([scene.sim.memberNames().sort(), cloud.ended], [[...NAMES], []]);
     });
 
     it("lets the dead machine of a node without triggers be replaced after a refresh @long", async () => {
