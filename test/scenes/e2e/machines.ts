@@ -25,6 +25,10 @@ export class Cloud {
     readonly disrupted: string[] = [];
     /** Nothing can be made while it is. */
     isFull = false;
+    /** Images of which no instance can be made. */
+    readonly missingImages = new Set<string>();
+    /** Plays an in-place update. */
+    onUpdate: (host: SimHost) => Promise<void> | void = () => undefined;
     private readonly instances = new Map<string, SimHost>();
 
     private constructor(
@@ -37,10 +41,12 @@ export class Cloud {
 
     static async start(sim: Simulation, first: string, onMade: (sim: Simulation) => void = () => {}): Promise<Cloud> {
         const server = createServer((request, response) => {
-            const [, action = "", what = ""] = (request.url ?? "").split("/");
+            const [, action = "", what = "", image = ""] = (request.url ?? "").split("/");
             // A connection that is kept may close just when the next request is sent.
             response.setHeader("connection", "close");
-            response.end(JSON.stringify(cloud[action as "make" | "disrupt" | "end"](what)));
+            void Promise.try<object, []>(() => cloud[action as "make" | "disrupt" | "end"](what, image))
+                .catch((error: unknown) => ({ refused: String(error) }))
+                .then((answer) => response.end(JSON.stringify(answer)));
         });
         const cloud: Cloud = new Cloud(sim, server, first, onMade);
         await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -64,8 +70,8 @@ export class Cloud {
     }
 
     /** `address`: "" for a new one. */
-    private make(address: string): Made | Refused {
-        if (this.isFull) return { refused: "there is no capacity" };
+    private make(address: string, image: string): Made | Refused {
+        if (this.isFull || this.missingImages.has(image)) return { refused: "there is no capacity" };
         const used = [...this.instances.values()];
         const host = address === "" ? this.newHost(used.length + 1) : this.hostAt(address);
         if (used.includes(host) && host.powered) return { refused: `${address} is in use` };
@@ -88,8 +94,10 @@ export class Cloud {
         return host;
     }
 
-    private disrupt(id: string): object {
+    private async disrupt(id: string): Promise<object> {
         this.disrupted.push(id);
+        const host = this.instances.get(id);
+        if (host !== undefined) await this.onUpdate(host);
         return {};
     }
 
@@ -118,6 +126,7 @@ interface MachineInputs {
     readonly instanceType?: string | undefined;
     readonly imageName?: string;
     readonly flavorName?: string;
+    readonly tags?: Readonly<Record<string, string>>;
 }
 
 /** Its methods are stored as text: they may use nothing but what Node has. */
@@ -127,11 +136,13 @@ const machineProvider: pulumi.dynamic.ResourceProvider<MachineInputs & Partial<M
         return olds.image === news.image ? {} : { changes: true, replaces: ["image"] };
     },
     async update(id, olds) {
-        await fetch(`${olds.cloud}/disrupt/${id}`, { method: "POST" });
+        const answer = await fetch(`${olds.cloud}/disrupt/${id}`, { method: "POST" });
+        const { refused } = (await answer.json()) as Partial<Refused>;
+        if (refused !== undefined) throw new Error(refused);
         return { outs: olds };
     },
     async create(inputs) {
-        const answer = await fetch(`${inputs.cloud}/make/${inputs.address ?? ""}`, { method: "POST" });
+        const answer = await fetch(`${inputs.cloud}/make/${inputs.address ?? ""}/${inputs.image}`, { method: "POST" });
         const made = (await answer.json()) as Made & Partial<Refused>;
         if (made.refused !== undefined) throw new Error(made.refused);
         return { id: made.id, outs: { cloud: inputs.cloud, image: inputs.image, address: made.address } };
