@@ -26,7 +26,7 @@ function instance(name: string, zone: string, options: pulumi.CustomResourceOpti
         rootBlockDevice: { volumeSize: 100 },
         ...cloudProvider,
     };
-    // EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
+    // EC2 applies these changes by stopping the instance, without a drain. A replacement keeps all members up.
     const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
     return new aws.ec2.Instance(name, args, { ...options, replaceOnChanges });
 }

@@ -29,7 +29,7 @@ function instance(name: string, zone: string, instanceType: string): aws.ec2.Ins
         sourceDestCheck: false,
         rootBlockDevice: { volumeSize: 50 },
     };
-    // EC2 applies these changes by stopping the instances: all at once, and without a drain.
+    // EC2 applies these changes by stopping the instance, without a drain.
     const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
     return new aws.ec2.Instance(name, args, { replaceOnChanges });
 }

@@ -34,7 +34,7 @@ function instance(
     return new aws.ec2.Instance(name, args, options);
 }
 
-// EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
+// EC2 applies these changes by stopping the instance, without a drain. A replacement keeps all members up.
 const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 
 const controlPlane = new MkeControlPlane(

@@ -13,7 +13,7 @@ const bastion = {
 };
 const connection = { user: "ubuntu", privateKey, proxy: bastion };
 
-// OpenStack applies these changes in place, to all servers at once. A rebuild erases the disk; a resize reboots the server.
+// OpenStack applies these changes in place, without a drain. A rebuild erases the disk; a resize reboots the server.
 const REBUILDS = ["imageName", "imageId", "personalities"];
 const RESIZES = ["flavorName", "flavorId"];
 

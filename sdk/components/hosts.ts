@@ -66,9 +66,8 @@ export interface Machine {
 /**
  * Creates the machine of a host. `name` is a resource name, `<component>-<key>`, and `key` is the host's key in `hosts`.
  *
- * **Warning: in-place updates of the machine bypass the node, and can hit all machines at once.** A new OpenStack image erases every
- * disk, etcd included; a new EC2 `instanceType` stops every instance. Add `replaceOnChanges` to `options` for inputs that erase the
- * disk and, on controllers, for inputs that restart the machine. See docs/changing-nodes.md#changing-images-and-sizes.
+ * In-place updates of the machines, such as a new EC2 `instanceType`, take turns but drain nothing. To replace the machine instead, add
+ * `replaceOnChanges` to `options`. See docs/changing-nodes.md#changing-images-and-sizes.
  */
 export type MakeMachine = (name: string, options: MachineOptions, key: string) => Machine;
 
