@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { type ParsedKey, utils } from "ssh2";
 import { messageOf } from "../../basics/errors";
 import { findKeyFormatProblem } from "../../basics/key-format";
-import { encode } from "./openssh/client/wire";
+import { encode } from "./wire";
 
 /** A parsed key, or the reason why it is unusable. The reason never quotes the key. */
 export type KeyParseResult = { readonly key: ParsedKey } | { readonly unusable: string };

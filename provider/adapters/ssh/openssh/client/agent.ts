@@ -4,7 +4,7 @@
  */
 import { connect, createServer, type Socket } from "node:net";
 import type { ParsedKey } from "ssh2";
-import { encode, encodeMessage, FieldReader, readFrames } from "./wire";
+import { encode, encodeMessage, FieldReader, readFrames } from "../../wire";
 
 /** From draft-miller-ssh-agent. */
 const FAILURE = 5;

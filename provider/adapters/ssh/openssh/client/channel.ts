@@ -1,7 +1,7 @@
 /** One channel of the SSH connection protocol (RFC 4254 5), with its flow control. */
 import { Duplex, Readable } from "node:stream";
 import type { Channel } from "../../transport";
-import type { Field, FieldReader } from "./wire";
+import type { Field, FieldReader } from "../../wire";
 
 export const MESSAGE = {
     open: 90,

@@ -10,7 +10,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import type { ChannelCallback, Transport } from "../../transport";
 import { ControlChannel, MESSAGE, PACKET_SIZE, WINDOW_SIZE } from "./channel";
-import { encode, encodeMessage, type Field, FieldReader, readFrames } from "./wire";
+import { encode, encodeMessage, type Field, FieldReader, readFrames } from "../../wire";
 
 const MUX_VERSION = 4;
 const MUX_MSG_HELLO = 0x00000001;
