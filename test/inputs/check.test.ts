@@ -136,7 +136,7 @@ describe("check", () => {
         ["nodeName", { nodeName: "n".repeat(64) }, /at most 63/],
         ["host", { host: `${"h".repeat(250)}.com` }, /./],
         ["privateAddress", { privateAddress: "c2.internal" }, /IP address/],
-        ["k0s.version", { k0s: { version: "1.36.3" } }, /v1\.36\.3/],
+        ["k0s.version", { k0s: { version: "1.37.4" } }, /v1\.37\.4/],
         [
             "k0s.localPath",
             { k0s: { localPath: "/k0s", downloadUrl: "https://a/k0s" } },

@@ -64,7 +64,9 @@ describe("a kubeconfig of a cluster", () => {
             return (await config.makeApiClient(CoreV1Api).listNode()).items.length;
         };
         try {
-            await assert.rejects(listNodes({}), /does not match certificate's altnames/);
+            await assert.rejects(listNodes({}), ({ cause }: Error) =>
+                String(cause).includes("does not match certificate's altnames"),
+            );
             assert.equal(await listNodes({ tlsServerName: "kubernetes" }), 2);
             assert.doesNotMatch((await find({ server })) ?? "", /tls-server-name/);
         } finally {

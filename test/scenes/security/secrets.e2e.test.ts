@@ -122,7 +122,7 @@ function encrypted(key: string): string {
     const known = encryptedKeys.get(key);
     if (known !== undefined) return known;
     const cipher = { cipher: "aes-256-cbc", passphrase: SECRETS.privateKeyPassword };
-    const made = String(createPrivateKey(key).export({ type: "pkcs1", format: "pem", ...cipher }));
+    const made = createPrivateKey(key).export({ type: "pkcs1", format: "pem", ...cipher });
     encryptedKeys.set(key, made);
     return made;
 }
