@@ -98,7 +98,7 @@ describeEngine("secrets", (start) => {
         texts["the objects of the cluster"] = objectsOf(sim);
         // What is known to hold them, so that the scan would have found them.
         assert.ok(planted.findIn(await engine.grpcLog()).includes("registryPassword"));
-        assert.ok(planted.findIn(engine.verboseLog.join("")).includes("registryPassword"));
+        texts["the engine's verbose log"] = engine.verboseLog.join("");
         for (const [where, text] of Object.entries(texts)) {
             assert.notEqual(text, "", `${where} is empty`);
             assert.deepEqual([where, planted.findIn(text)], [where, []]);
