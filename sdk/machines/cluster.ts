@@ -1,6 +1,5 @@
 /** Asks the cluster about a machine's node. Loaded only once a run changes a machine. */
 import type { Deadline } from "../../provider/basics/deadline";
-import { readEnvList } from "../../provider/basics/env-list";
 import { isFailure } from "../../provider/basics/errors";
 import { adviceToPaste, type Message } from "../../provider/basics/message";
 import { readCluster } from "../../provider/cluster/cluster-view";
@@ -13,11 +12,12 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../provider/lock";
 import { describeHeldLocks } from "../../provider/lock/read-locks";
 import { haveCommonAddress } from "../../provider/model/addresses";
 import type { ClusterFacts } from "../../provider/model/cluster";
-import { REMOVE_UNREACHABLE_ENV, removeUnreachableCommand } from "../../provider/model/program/intent";
+import { removeUnreachableCommand } from "../../provider/model/program/intent";
 import { isNodeUrn } from "../../provider/model/program/owner";
 import { previewsLive } from "../../provider/model/program/preview-mode";
 import { type StoredResource, toStoredResource } from "../../provider/model/program/stack-state";
 import { containsUnknown } from "../../provider/model/raw-object";
+import { unreachableHostsFromEnv } from "../../provider/run/permissions";
 import { inputsFromOutputs, readNodeOutputs } from "../../provider/state/outputs";
 import { declaredNodes } from "../declared-nodes";
 import { oncePerRun } from "../program-run";
@@ -94,7 +94,7 @@ function unlessGivenUp(node: StoredResource, { reason }: Unread): Omit<Message, 
     const input = declared?.args.onUnreachable;
     // An output may wait for this machine.
     const policy = declared === undefined ? onUnreachable : typeof input === "string" && input;
-    const isListed = haveCommonAddress(addressesOfNode(node.outputs), readEnvList(REMOVE_UNREACHABLE_ENV));
+    const isListed = haveCommonAddress(addressesOfNode(node.outputs), unreachableHostsFromEnv());
     if (isListed || policy === "remove-from-cluster") return undefined;
     return {
         evidence: `the cluster cannot be read: ${reason}`,

@@ -57,7 +57,7 @@ interface Monitor {
 /** Pulumi adds no message of its own for this exit code. */
 const EXIT_AFTER_LOGGED_ERROR = 32;
 
-const loadMessages = () => loadSdkModule("proto/resource_pb") as typeof Messages;
+const loadMessages = oncePerRun(() => loadSdkModule("proto/resource_pb") as typeof Messages);
 
 /** By URN. */
 export const registrations = oncePerRun(() => new Map<string, Registration>());

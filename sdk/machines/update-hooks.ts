@@ -118,9 +118,10 @@ async function groupOf(node: StoredResource): Promise<{ key: string; nodes: Stor
     const poolOfNode = ({ outputs }: StoredResource): PoolInputs | undefined =>
         outputs["role"] === "worker" ? poolOf({ pool: outputs["pool"] as PoolInputs }) : undefined;
     const keyOf = (one: StoredResource): string => groupKey(one, poolOfNode(one)?.name);
-    const nodes = (await readMachines()).nodes.filter((other) => keyOf(other) === keyOf(node));
+    const key = keyOf(node);
+    const nodes = (await readMachines()).nodes.filter((other) => keyOf(other) === key);
     return {
-        key: keyOf(node),
+        key,
         nodes,
         limit: resolveMaxUnavailable(poolOfNode(node)?.maxUnavailable ?? 1, nodes.length),
     };
