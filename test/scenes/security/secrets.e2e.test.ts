@@ -32,8 +32,6 @@ const SECRETS = {
 const ENCRYPTION = "/var/lib/k0s/encryption.cfg";
 /** A line of the engine's own log. */
 const LOG_LINE = /^\{"time":|^[IWEF]\d{4} \d\d:/;
-/** What Pulumi's SDK says with `--debug`: the whole resource, in plain text. No provider can change that. */
-const SDK_SAYS = /^(<\{%\w+%\}>)?RegisterResource RPC finished/;
 
 describeEngine("secrets", (start) => {
     it("are found nowhere in plain text: state, output, events, process lists, command lines, the cluster", async () => {
@@ -75,7 +73,7 @@ describeEngine("secrets", (start) => {
                     () => assert.fail(`up ${index} was meant to fail`),
                     (error: unknown) => String(error),
                 );
-                texts[`the error of up ${index}`] = withoutLog(failure, events);
+                texts[`the error of up ${index}`] = withoutLog(failure);
             }
             await keep("failures");
             sim.getHost("w1").failingScripts.clear();
@@ -91,9 +89,9 @@ describeEngine("secrets", (start) => {
                 .join("\n");
             backups.remove();
         }
-        texts["the events"] = JSON.stringify(events.filter((event) => !isOfSdk(event)));
+        texts["the events"] = JSON.stringify(events);
         const streams = [engine.output.join(""), engine.verboseLog.join("")];
-        texts["the output"] = withoutLog(streams.join("\n"), events);
+        texts["the output"] = withoutLog(streams.join("\n"));
         texts["the command lines on the hosts"] = sim.hosts.flatMap(({ commandLines }) => commandLines).join("\n");
         texts["the objects of the cluster"] = objectsOf(sim);
         // What is known to hold them, so that the scan would have found them.
@@ -189,26 +187,12 @@ function programOf(sim: Simulation, directory: string): (change: Change) => Pulu
     };
 }
 
-function isOfSdk({ diagnosticEvent }: EngineEvent): boolean {
-    return SDK_SAYS.test(diagnosticEvent?.message ?? "");
-}
-
 /** Without what Pulumi itself says at its highest verbosity: the rest is ours, or is seen without it too. */
-function withoutLog(output: string, events: readonly EngineEvent[]): string {
-    const lines = events.filter(isOfSdk).flatMap(({ diagnosticEvent }) => diagnosticEvent?.message.split("\n") ?? []);
-    const ofSdk = new Set(lines.map(plain));
+function withoutLog(output: string): string {
     return output
         .split("\n")
-        .filter((line) => !LOG_LINE.test(line) && !ofSdk.has(plain(line)))
+        .filter((line) => !LOG_LINE.test(line))
         .join("\n");
-}
-
-/** As the display shows it in one place and the events hold it in another. */
-function plain(line: string): string {
-    return line
-        .replace(/<\{%\w+%\}>/g, "")
-        .replace(/^\s*(debug: )?/, "")
-        .trim();
 }
 
 /** Files with a secret in them that others than their owner may read, as `host:path mode`. What k0s writes is its own matter. */
