@@ -55,7 +55,6 @@ const SHARDS = {
     "scenes/joining/failed-create.e2e.test.js": 2,
     "scenes/replacement/fixed-addresses.e2e.test.js": 2,
     "scenes/replacement/machine-guards.e2e.test.js": 3,
-    "scenes/replacement/machine-soak.e2e.test.js": 1,
     "scenes/interrupted/gone-wrong.e2e.test.js": 4,
     "scenes/security/keys.e2e.test.js": 2,
     "scenes/interrupted/killed.e2e.test.js": 4,

@@ -5,8 +5,9 @@ import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeW
 import { RESOURCES } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { leftOn } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn, writesOn } from "../e2e/scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn, writesOn } from "../e2e/scene";
 
 const OUR_MARKER = "/etc/pulumi-mke/node.json";
 const CONTROLLERS = ["c1", "c2", "c3"] as const;

@@ -4,7 +4,8 @@ import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { differences } from "../../world/engine/convergence";
 import { ABC, asAdvised, Outage, PERMITTED } from "../e2e/outage";
-import { describeEngine, type EndToEndScene, writesOn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesOn } from "../e2e/scene";
 
 function pools({ sim }: EndToEndScene, all: Readonly<Record<string, MkeWorkerPoolArgs["hosts"]>>): PulumiFn {
     const connection = sim.connectionArgs("c1");

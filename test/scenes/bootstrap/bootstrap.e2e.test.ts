@@ -3,7 +3,8 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 function program({ sim }: EndToEndScene, name: string, bootstrap = true, plane = "cp", alias?: string): PulumiFn {
     return () => {

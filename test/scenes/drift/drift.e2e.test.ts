@@ -4,7 +4,8 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { RESOURCES, TIMING } from "../../world/sim";
 import { startEstablishedNode } from "../../world/sim/cluster-setup";
-import { describeEngine, resetByHand, type EndToEndScene, setReady } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, resetByHand, setReady } from "../e2e/scene";
 
 const CONTROLLERS = ["c2", "c3"] as const;
 const WORKERS = ["w1", "w2", "w3"] as const;

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
 import { fakeK0sBinary } from "../../world/sim";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const NEWER = "v1.37.0+k0s.0";
 

@@ -3,7 +3,8 @@ import { type CustomResourceOptions, ComponentResource, rootStackResource } from
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type EndToEndScene, writesOn } from "./scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesOn } from "./scene";
 
 class Pool extends ComponentResource {
     constructor(name: string) {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type ClusterArgs, type ConnectionArgs, MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type EndToEndScene } from "./scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "./scene";
 
 /** Twice among the inputs and twice among the outputs: for the node, and for all controllers. */
 const TIMES = 4;

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RESOURCES } from "../../world/sim";
 import { installed } from "./edits";
-import { type EndToEndScene, writesIn } from "./scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { writesIn } from "./scene";
 
 export const WORKERS = ["w1", "w2", "w3"];
 

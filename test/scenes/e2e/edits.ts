@@ -3,7 +3,7 @@ import type { ComponentResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import type { EndToEndScene } from "./scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
 
 type Names = readonly string[] | Readonly<Record<string, string>>;
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { RESOURCES, type SimEvent, type Simulation } from "../../world/sim";
 import type { Engine } from "../../world/support/engine";
 import { killProcess } from "../../world/support/engine-processes";
-import { leftOn } from "./machines";
-import type { EndToEndScene } from "./scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
 
 /** Real time within which a provider whose CLI was killed has ended; no stage here takes as long on the slowest machine. */
 const LIMIT = 300_000;

@@ -3,7 +3,8 @@ import { describe, it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { resetByHand, type EndToEndScene, startScene, TIME_LIMIT, writesIn } from "./scene";
+import { type EndToEndScene, startScene } from "../../world/support/engine-scene";
+import { resetByHand, TIME_LIMIT, writesIn } from "./scene";
 import { newSshKey } from "../../world/support/ssh-key";
 
 const pulumi = findPulumi();

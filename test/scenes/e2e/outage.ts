@@ -5,7 +5,7 @@ import { MkeControllerNode, MkeControlPlane, type MkeControlPlaneArgs, MkeWorker
 import { REMOVE_UNREACHABLE_ENV } from "../../../provider/model/program/intent";
 import { RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
-import type { EndToEndScene, SceneOptions } from "./scene";
+import type { EndToEndScene, SceneOptions } from "../../world/support/engine-scene";
 
 /** Machines by key, or as a list. */
 type Hosts = Readonly<Record<string, string>> | string[];

@@ -7,7 +7,8 @@ import { blocksOf, commandsOf } from "../../docs/blocks";
 import { RESOURCES } from "../../world/sim";
 import { installed, nodeNames } from "../e2e/edits";
 import { applyDiff, asProgram, guideProgram } from "../e2e/guide-program";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const ADOPTING = "docs/getting-started.md#adopting-a-cluster";
 const REPLACING = "docs/changing-nodes.md";

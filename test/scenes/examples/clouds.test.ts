@@ -6,8 +6,9 @@ import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { Simulation } from "../../world/sim/simulation";
 import { KUBERNETES } from "../e2e/kubernetes";
-import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, watchVoters } from "../e2e/scene";
+import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, watchVoters } from "../e2e/scene";
 import { cloudPackages } from "./cloud-packages";
 import { addMachines, exampleProgram, textOf } from "./example";
 

@@ -6,7 +6,8 @@ import { afterEach, it } from "mocha";
 import { parse } from "yaml";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { KUBERNETES } from "../e2e/kubernetes";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 import { addMachines, exampleProgram, nameOf, textOf } from "./example";
 
 describeEngine("the examples with machines that are there", (start) => {

@@ -3,7 +3,8 @@ import type { CustomResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 describeEngine("docs/changing-nodes.md#resource-options", (start) => {
     it("is right about ignoreChanges, replaceOnChanges, and replacements that only Pulumi wants @long", async () => {

@@ -15,7 +15,8 @@ import {
     RESET,
     sharedInputs,
 } from "../e2e/edits";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const CONTINUE = { continueOnError: true };
 const C3 = ["c1", "c2", "c3"];

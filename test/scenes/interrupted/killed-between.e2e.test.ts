@@ -6,8 +6,9 @@ import type { SimEvent } from "../../world/sim";
 import { canListProcesses } from "../../world/support/engine-processes";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import { assertWhole, CUT_SHORT, killed, type Moment, oldHalves } from "../e2e/ends";
-import { leftOn } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const OPTIONS = { engine: { preload: [SHORT_LOCKS] } };
 

@@ -3,7 +3,8 @@ import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import type { SimEvent } from "../../world/sim";
 import { assertUnlocked, assertWhole, at, CUT_SHORT, runs } from "../e2e/ends";
-import { describeEngine, type EndToEndScene, writesOn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesOn } from "../e2e/scene";
 
 /** Seconds: for waits that are in vain here. */
 const IMPATIENT: Partial<MkeControllerNodeArgs> = { timeouts: { ready: 6 } };

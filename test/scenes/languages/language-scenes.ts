@@ -1,8 +1,9 @@
 /** What must hold in every language, for a program that creates its machines itself. */
 import assert from "node:assert/strict";
 import { installed, refusalOf, RESET } from "../e2e/edits";
-import type { Cloud } from "../e2e/machines";
-import { type EndToEndScene, writesIn } from "../e2e/scene";
+import type { Cloud } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { writesIn } from "../e2e/scene";
 
 /** A program, as plain data. Each host has a machine at a fixed address, which is deleted first. */
 export interface Site {

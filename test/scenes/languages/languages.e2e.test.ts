@@ -3,9 +3,10 @@ import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { BALANCED, sharedInputs } from "../e2e/edits";
 import { LANGUAGE_SCENES, type Operator, type Site } from "./language-scenes";
-import { Cloud, Machine } from "../e2e/machines";
+import { Cloud, Machine } from "../../world/support/machines";
 import { installPlugin, RemoteCluster } from "../e2e/remote-cluster";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 class Attachment extends pulumi.dynamic.Resource {
     constructor(name: string) {

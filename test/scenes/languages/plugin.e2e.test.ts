@@ -5,9 +5,10 @@ import { NODE_FIELDS } from "../../../provider/inputs/schema";
 import { buildNodeUrn } from "../../../provider/model/program/owner";
 import { assertStopsAtCtrlC, WORKERS } from "../e2e/ctrl-c";
 import { BALANCED, installed, outputOf, refusalOf, sharedInputs } from "../e2e/edits";
-import { Cloud, Machine } from "../e2e/machines";
+import { Cloud, Machine } from "../../world/support/machines";
 import { installPlugin, RemoteCluster, schema } from "../e2e/remote-cluster";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 async function withPlugin(starting: Promise<EndToEndScene>): Promise<EndToEndScene> {
     const scene = await starting;

@@ -4,8 +4,9 @@ import { it } from "mocha";
 import { MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { THE_END } from "../e2e/ends";
 import { asProgram, guideProgram } from "../e2e/guide-program";
-import { Cloud, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "../e2e/scene";
+import { Cloud, Machine } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, watchVoters, writesIn } from "../e2e/scene";
 
 describeEngine(
     "a control plane that makes its machines",

@@ -3,7 +3,7 @@ import { it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { Cloud, leftOn, Machine } from "../e2e/machines";
+import { Cloud, leftOn, Machine } from "../../world/support/machines";
 import { describeEngine, writesIn } from "../e2e/scene";
 
 describeEngine("keys that rotate", (start) => {

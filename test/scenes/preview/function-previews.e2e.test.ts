@@ -4,7 +4,8 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { getClusterOutput, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
-import { describeEngine, resetByHand, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, resetByHand } from "../e2e/scene";
 
 const BOOTSTRAP = { bootstrap: true, k0s: { version: K0S_VERSION } } as const;
 

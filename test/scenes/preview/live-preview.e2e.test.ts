@@ -6,7 +6,8 @@ import { addDatabase, writesSince } from "../../preview/live-scene";
 import { K0S_VERSION } from "../../world/sim";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const OFFLINE = { PULUMI_MKE_PREVIEW: "offline" };
 /** These clusters have no load balancer, which each new controller warns of. */

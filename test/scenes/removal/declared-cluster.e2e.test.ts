@@ -14,7 +14,8 @@ import {
     RESET,
     sharedInputs,
 } from "../e2e/edits";
-import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, watchVoters, writesIn } from "../e2e/scene";
 
 const THREE = ["c1", "c2", "c3"];
 const CONTINUE = { continueOnError: true };

@@ -3,8 +3,9 @@ import type { CustomResourceOptions } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import { Cloud, leftOn, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn, writesOn } from "../e2e/scene";
+import { Cloud, leftOn, Machine } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn, writesOn } from "../e2e/scene";
 
 /** Where a removal was skipped on purpose, or the last controller has gone. */
 const MEANT_TO_BE = /no quorum|is a ghost/;

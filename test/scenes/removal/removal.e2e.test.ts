@@ -3,8 +3,9 @@ import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import { leftOn } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 describeEngine("controllers removed from the program", (start) => {
     it("go from five to three in one up, then to two, then to one, whoever leads @long", async () => {

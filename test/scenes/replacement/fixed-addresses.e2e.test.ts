@@ -4,8 +4,9 @@ import { type ComponentResourceOptions, type CustomResourceOptions, output } fro
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { asProgram, guideProgram } from "../e2e/guide-program";
-import { Cloud, ec2InstancesOf } from "../e2e/machines";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import { Cloud, ec2InstancesOf } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const NAMES = ["c1", "c2", "c3"] as const;
 /** The addresses of the guide are those of the simulation but for this. */

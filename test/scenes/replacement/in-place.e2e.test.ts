@@ -3,8 +3,9 @@ import { it } from "mocha";
 import type { Deployment, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeWorkerNodeArgs } from "pulumi-mke";
 import { oldHalves } from "../e2e/ends";
-import { leftOn } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const NODES = ["c2", "w1"] as const;
 const PREFLIGHT = { os: false, minDiskMiB: false } as const;

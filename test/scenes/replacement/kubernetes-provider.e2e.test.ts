@@ -8,8 +8,9 @@ import * as mke from "pulumi-mke";
 import { K0S_VERSION, type K0sConfig, type Simulation, startSimulation } from "../../world/sim";
 import { killProcess } from "../../world/support/engine-processes";
 import { KubernetesPlugin } from "../e2e/kubernetes-plugin";
-import { Cloud, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import { Cloud, Machine } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const NODE_LOCAL = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
 const BALANCER = "10.77.0.1";

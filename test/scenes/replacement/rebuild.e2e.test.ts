@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 import { confirmingNewMachines } from "../../world/support/new-machines";
 
 /** A fingerprint of no host here. */

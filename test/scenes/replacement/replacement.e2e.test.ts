@@ -4,8 +4,9 @@ import { describe, it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import { killProcess } from "../../world/support/engine-processes";
-import { Cloud, Machine } from "../e2e/machines";
-import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "../e2e/scene";
+import { Cloud, Machine } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, watchVoters, writesIn } from "../e2e/scene";
 
 const BALANCER = "10.77.9.9";
 const THROUGH_BALANCER = { spec: { api: { externalAddress: BALANCER } } };

@@ -8,7 +8,8 @@ import { HostsFolder, pulumiMke } from "../../cli/command";
 import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
 import { differences } from "../../world/engine/convergence";
-import { describeEngine, type EndToEndScene, writesOn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesOn } from "../e2e/scene";
 import { confirmingNewMachines } from "../../world/support/new-machines";
 
 const OLD = ["c1", "c2", "c3"];

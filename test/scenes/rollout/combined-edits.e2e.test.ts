@@ -3,7 +3,8 @@ import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { apiServerOf } from "../../world/engine/queries";
 import { adopt, BALANCED, type Edit, installed, nodeNames, outputOf, programOf, RESET } from "../e2e/edits";
-import { describeEngine, type EndToEndScene, watchVoters } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, watchVoters } from "../e2e/scene";
 
 const ABC = { a: "c1", b: "c2", c: "c3" };
 const AB = { a: "c1", b: "c2" };

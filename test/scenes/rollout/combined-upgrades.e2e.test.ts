@@ -3,7 +3,8 @@ import { it } from "mocha";
 import { K0S_VERSION } from "../../world/sim";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
 import { adopt, BALANCED, type Edit, installed, programOf, refusalOf } from "../e2e/edits";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const ABC = { a: "c1", b: "c2", c: "c3" };
 const PERMITTED = { onUnreachable: "remove-from-cluster" } as const;

@@ -3,7 +3,8 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerPool } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const WORKERS = ["w1", "w2", "w3"];
 

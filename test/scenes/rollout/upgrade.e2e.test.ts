@@ -12,7 +12,8 @@ import {
     upgradeLeftovers,
     upgradeTo,
 } from "../../world/support/upgrade";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const WORKERS = ["w1", "w2"];
 

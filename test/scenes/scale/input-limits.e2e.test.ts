@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { MkeWorkerNode, type MkeWorkerNodeArgs } from "pulumi-mke";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const FILE = { content: "a", mode: "0600", owner: "root", group: "root" };
 const TOO_MANY = Object.fromEntries(Array.from({ length: 1001 }, (_, i) => [`/etc/app/${i}`, FILE]));

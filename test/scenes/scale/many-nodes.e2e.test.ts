@@ -3,9 +3,10 @@ import { it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { THE_END } from "../e2e/ends";
-import { leftOn } from "../e2e/machines";
+import { leftOn } from "../../world/support/machines";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
 const WORKERS = Array.from({ length: 20 }, (_, index) => `w${index + 1}`);

@@ -4,7 +4,8 @@ import { getClusterOutput, getKubeconfigOutput, MkeControlPlane, type MkeControl
 import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";
 import { parseKey } from "../../world/sim/servers/ssh-server";
 import { newSshKey } from "../../world/support/ssh-key";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 /** The functions' `cluster` has no `hostKey`. With `followsNodes`, they run after the nodes' steps. */
 function program({ sim }: EndToEndScene, hosts: MkeControlPlaneArgs["hosts"], followsNodes = false) {

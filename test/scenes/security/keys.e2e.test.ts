@@ -4,8 +4,9 @@ import type { ControllerAddressArgs } from "pulumi-mke";
 import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
 import { RESOURCES } from "../../world/sim";
-import { leftOn } from "../e2e/machines";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import { leftOn } from "../../world/support/machines";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 
 describeEngine("a key that was rotated", (start) => {
     it("is taken from the environment by refresh and destroy at once, and is not stored @long", async () => {

@@ -5,7 +5,8 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { HostMarker } from "../../../provider/model/host";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { RESOURCES, type Simulation } from "../../world/sim";
-import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine, writesIn } from "../e2e/scene";
 
 const SAME = { same: 5 };
 const FLAGS = ["--debug", "--profile=large"];

@@ -6,7 +6,8 @@ import { failFast } from "../../world/sim/fail-fast";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { newSshKey } from "../../world/support/ssh-key";
-import { describeEngine, type EndToEndScene } from "../e2e/scene";
+import type { EndToEndScene } from "../../world/support/engine-scene";
+import { describeEngine } from "../e2e/scene";
 import { Recorder } from "./recorder";
 
 /** A resource: its machine in the simulation, and further inputs. */

@@ -13,7 +13,7 @@ const ADDRESS_OFFSET = 30;
 const FIXED_ADDRESS_MACHINES = [c1, c2, c3];
 
 /**
- * Creates and destroys lab machines for the `Machine` resource in `test/scenes/e2e/machines.ts`, whose provider runs in
+ * Creates and destroys lab machines for the `Machine` resource in `test/world/support/machines.ts`, whose provider runs in
  * another process and calls this class over HTTP. The first instance at a fixed address is the existing lab machine. A
  * later instance at that address is a new machine, and requires that its predecessor was destroyed.
  */

@@ -4,7 +4,7 @@ import { it } from "mocha";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { asProgram, guideProgram } from "../../scenes/e2e/guide-program";
-import { ec2InstancesOf } from "../../scenes/e2e/machines";
+import { ec2InstancesOf } from "../support/machines";
 import { assertCluster, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";
 import { assertApiStayedAvailable, assertVotersInOneCluster, monitorCluster } from "./etcd-monitor";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
-import { Machine as Instance } from "../../scenes/e2e/machines";
+import { Machine as Instance } from "../support/machines";
 import { assertCluster, hostSnapshot, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";
 import { assertApiStayedAvailable, assertVotersInOneCluster, monitorCluster } from "./etcd-monitor";

@@ -16,7 +16,7 @@ const { values } = parseArgs({
         seed: { type: "string" },
         operations: { type: "string", default: "200" },
         clusters: { type: "string" },
-        lanes: { type: "string", default: "8" },
+        lanes: { type: "string" },
         eras: { type: "string", default: "" },
         without: { type: "string", default: "" },
         log: { type: "string" },
@@ -38,9 +38,10 @@ async function main(): Promise<boolean> {
     const operations = parseWholeNumber("operations", values.operations);
     const clusters = values.clusters === undefined ? undefined : parseWholeNumber("clusters", values.clusters);
     const seed = values.seed === undefined ? undefined : parseWholeNumber("seed", values.seed, 0);
-    const lanes = parseWholeNumber("lanes", values.lanes);
+    const isRealTime = values.mode === "machines";
+    const lanes = parseWholeNumber("lanes", values.lanes ?? (isRealTime ? "1" : "8"));
     captureProviderLog();
-    useVirtualTime();
+    if (!isRealTime) useVirtualTime();
     if (values.planted) return runPlanted({ operations, seed, lanes, only }, print);
 
     const firstSeed = seed ?? Math.floor(Math.random() * 1e6);

@@ -4,6 +4,7 @@ import { bootstrapMode } from "./bootstrap";
 import { daysMode } from "./days";
 import { editsMode } from "./edits";
 import { faultsMode } from "./faults";
+import { machinesMode } from "./machines";
 import { historiesMode } from "./manifest-histories";
 import { manifestsMode } from "./manifests";
 import { incidentsMode, mistakesMode } from "./mistakes";
@@ -42,5 +43,6 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["incidents", incidentsMode],
     ["days", daysMode],
     ["undeclared", undeclaredMode],
+    ["machines", machinesMode],
     ["mixed", mixedMode],
 ]);

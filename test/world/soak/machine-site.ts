@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type * as pulumi from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode, protectMachines } from "pulumi-mke";
-import { Cloud, Machine } from "../e2e/machines";
-import type { EndToEndScene, SceneOptions } from "../e2e/scene";
+import type { EndToEndScene, Start } from "../support/engine-scene";
+import { Cloud, Machine } from "../support/machines";
 
 export const preflight = { os: false, minDiskMiB: false } as const;
 const config = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
@@ -22,8 +22,6 @@ export interface Edit {
     readonly machineOptions?: () => pulumi.CustomResourceOptions;
     readonly nodeOptions?: pulumi.CustomResourceOptions;
 }
-
-type Start = (blank: readonly string[], options?: SceneOptions) => Promise<EndToEndScene>;
 
 export class Site {
     private constructor(

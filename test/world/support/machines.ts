@@ -1,7 +1,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import * as pulumi from "@pulumi/pulumi";
-import type { SimHost, Simulation } from "../../world/sim";
+import type { SimHost, Simulation } from "../sim";
 
 /** What a cloud tells of an instance. */
 interface Made {
