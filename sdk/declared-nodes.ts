@@ -7,7 +7,7 @@ import { asNonEmptyString, isList, objectOrEmpty } from "../provider/model/raw-o
 import type { NodeArgs } from "./args";
 import { oncePerRun } from "./program-run";
 import { sdk } from "./program-sdk";
-import { internalsOf, isMocked } from "./sdk-internals";
+import { internalsOf, isMocked, typeOf } from "./sdk-internals";
 
 interface Declaration {
     readonly kind: NodeKind;
@@ -26,6 +26,8 @@ export interface DeclaredNode extends Declaration {
     machines?: ReadonlySet<pulumi.Resource>;
     /** The URNs of the resources that the node follows through `host` or `triggers`. */
     sourceUrns?: readonly string[];
+    /** Until Pulumi has registered the direct sources among those, their types. */
+    awaitedSourceTypes?: readonly string[];
     hasJoined?: boolean;
     /** The input `connection.hostKey`, or else the key that the node pins after its step in this run. */
     hostKey?: string | undefined;
@@ -43,6 +45,10 @@ export function declareNode(node: DeclaredNode): void {
     };
     const watchSources = async (): Promise<void> => {
         const links = internalsOf(sdk.output(listLinkInputs(node.ignoreChanges).map((name) => node.args[name])));
+        const direct = [...links.resources()];
+        node.awaitedSourceTypes = direct.map(typeOf);
+        await Promise.all(direct.map(({ urn }) => internalsOf(urn).promise()));
+        node.awaitedSourceTypes = [];
         const urns = [...(await links.allResources())].map(({ urn }) => internalsOf(urn).promise());
         node.sourceUrns = (await Promise.all(urns)).filter((urn) => urn !== undefined);
     };

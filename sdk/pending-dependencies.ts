@@ -5,6 +5,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { sdk } from "./program-sdk";
 import { dependenciesOf, internalsOf } from "./sdk-internals";
+import { findResource } from "./stored-state";
 
 type Options = Pick<pulumi.ResourceOptions, "dependsOn" | "parent">;
 
@@ -40,10 +41,7 @@ async function hasId(resource: pulumi.Resource): Promise<boolean> {
     const { id } = resource as Partial<pulumi.CustomResource>;
     if (id !== undefined) return internalsOf(id).isKnown;
     // The plugin knows only the URNs of the program's resources. If the engine does not know one either, the state decides.
-    return sdk.runtime.invoke("pulumi:pulumi:getResource", { urn: await urnOf(resource) }).then(
-        (found: { readonly id?: string }) => Boolean(found.id),
-        () => false,
-    );
+    return Boolean((await findResource(await urnOf(resource)))?.["id"]);
 }
 
 async function urnOf({ urn }: pulumi.Resource): Promise<string> {

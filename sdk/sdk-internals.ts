@@ -13,6 +13,8 @@ import { sdk, loadSdkModule } from "./program-sdk";
 interface OutputInternals<T> {
     readonly isKnown: Promise<boolean>;
     promise(): Promise<T | undefined>;
+    /** Omits the resources of the outputs that an `apply` returns. */
+    resources(): ReadonlySet<pulumi.Resource>;
     allResources(): Promise<ReadonlySet<pulumi.Resource>>;
 }
 
@@ -41,7 +43,11 @@ export function requireMembers<T>(object: object, names: readonly (keyof T & str
 }
 
 export function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
-    return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "allResources"]);
+    return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "resources", "allResources"]);
+}
+
+export function typeOf(resource: pulumi.Resource): string {
+    return requireMembers<ResourceInternals>(resource, ["__pulumiType"]).__pulumiType;
 }
 
 interface DependencyFunctions {
@@ -160,7 +166,7 @@ export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     if (resource === undefined) return { types: [], protect: undefined };
     const recordedTypes = remoteTypes.get(resource);
     if (recordedTypes !== undefined) return { types: recordedTypes, protect: undefined };
-    const { __pulumiType: type } = requireMembers<ResourceInternals>(resource, ["__pulumiType"]);
+    const type = typeOf(resource);
     if (type === sdk.runtime.rootPulumiStackTypeName) return { types: [], protect: undefined };
     const { __parentResource: parent, __protect: protect } = requireMembers<ResourceInternals>(resource, ["__protect"]);
     // Verify that the SDK still sets `__parentResource`. In a real deployment, every resource has a parent, except the

@@ -16,14 +16,18 @@ import { warn } from "./warn";
 
 const RETRY_PAUSES_MS = [50, 200, 500, 2000];
 
-/** Empty, with a warning, if the state cannot be read. */
-export const readStoredState = oncePerRun(() =>
+/** Undefined, with a warning, if the state cannot be read. */
+export const tryReadStoredState = oncePerRun(() =>
     requestStoredState().catch(async (error: unknown) => {
-        const what = "the stack's state cannot be read, so this run may not protect machines and Kubernetes providers";
+        const what = "the stack's state cannot be read, so this run may not protect Kubernetes providers";
         await warn(formatMessage({ what, evidence: messageOf(error) }));
-        return [];
+        return undefined;
     }),
 );
+
+export async function readStoredState(): Promise<readonly StoredResource[]> {
+    return (await tryReadStoredState()) ?? [];
+}
 
 /** The state as it is now. A read can fail while the engine writes a checkpoint, so it is repeated. */
 export async function requestStoredState(): Promise<readonly StoredResource[]> {
@@ -42,8 +46,16 @@ async function requestOnce(): Promise<readonly StoredResource[]> {
     );
 }
 
+/** The `id` and `state` of a resource that any process has registered or read in this run, or else undefined. */
+export async function findResource(urn: string): Promise<RawObject | undefined> {
+    return invokeEngine("getResource", { urn }).catch((error: unknown) => {
+        if (messageOf(error).includes(`unknown resource ${urn}`)) return undefined;
+        throw error;
+    });
+}
+
 /** The SDK's `invoke` would construct every resource that a stored output refers to, and fail for undeclared ones. */
-export async function invokeEngine(name: string, args: object): Promise<RawObject> {
+async function invokeEngine(name: string, args: object): Promise<RawObject> {
     const { ResourceInvokeRequest } = loadSdkModule("proto/resource_pb") as {
         ResourceInvokeRequest: new () => Request;
     };

@@ -99,7 +99,7 @@ function unlessGivenUp(node: StoredResource, { reason }: Unread): Omit<Message, 
     return {
         evidence: `the cluster cannot be read: ${reason}`,
         advice: adviceToPaste(
-            'If the machine is dead, give up its data with `onUnreachable: "remove-from-cluster"` on the node, or run:',
+            `If the machine is dead, give up its data with${owner ? ' `onUnreachable: "remove-from-cluster"` on the node, or with' : ""}:`,
             removeUnreachableCommand([host]),
         ),
     };

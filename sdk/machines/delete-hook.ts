@@ -5,10 +5,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as pulumi from "@pulumi/pulumi";
 import { adviceToPaste, formatMessage, type Message } from "../../provider/basics/message";
-import { ownsAddress } from "../../provider/decide/inventory/machine-resource";
+import { ownAddressesOf, ownsAddress } from "../../provider/decide/inventory/machine-resource";
 import { type ClusterFacts, memberIdToHex } from "../../provider/model/cluster";
 import { ADD_TRIGGERS_ADVICE, excludeCommand } from "../../provider/model/program/machine-advice";
 import type { StoredResource } from "../../provider/model/program/stack-state";
+import { readNodeOutputs } from "../../provider/state/outputs";
 import { requestStoredState } from "../stored-state";
 import { findSignOfLife, readClusterOf } from "./cluster";
 import { plainValues, program } from "./monitor";
@@ -29,8 +30,19 @@ export async function beforeCreate(machine: pulumi.ResourceHookArgs): Promise<vo
 export async function beforeDelete({ urn, oldOutputs }: pulumi.ResourceHookArgs): Promise<void> {
     const machine = { urn, outputs: await plainValues(oldOutputs) };
     const own = await findNodesOn(machine);
-    for (const node of own.length > 0 ? own : await findReplacedNodes(machine))
-        refuseIfAlive(machine, node, await waitUntilGone(node, own.length > 0));
+    for (const node of own) await requireGone(machine, node, (stored) => stored.urn === node.urn);
+    if (own.length > 0) return;
+    // A program cannot see a node that awaits its deletion, so the stack's clusters are searched for the address.
+    const { nodes } = await readMachines();
+    for (const [id, example] of new Map(nodes.map((node) => [node.outputs["clusterId"], node])))
+        await requireGone(machine, standIn(machine, example), ({ outputs }) => outputs["clusterId"] === id);
+}
+
+/** A node on that machine, in the cluster of the example. It has no owner, and no name until the cluster tells it. */
+function standIn(machine: Machine, example: StoredResource): StoredResource {
+    const [host] = ownAddressesOf(machine);
+    const unknown = { owner: "", nodeName: "", privateAddress: host, peerAddress: host, onUnreachable: undefined };
+    return { ...example, outputs: { ...example.outputs, ...unknown, host } };
 }
 
 function refuseIfAlive(
@@ -39,7 +51,8 @@ function refuseIfAlive(
     sign: Omit<Message, "what"> | undefined,
 ): void {
     if (sign === undefined) return;
-    const what = `the machine ${nameOf(machine)} still runs the node ${String(node.outputs["nodeName"])}`;
+    const { nodeName } = readNodeOutputs(node.outputs);
+    const what = `the machine ${nameOf(machine)} ${nodeName ? `still runs the node ${nodeName}` : "may still run a node"}`;
     const fix = program().hasEnded
         ? adviceToPaste("Drop or replace the node, and let it leave first:", excludeCommand([machine.urn]))
         : ADD_TRIGGERS_ADVICE;
@@ -47,33 +60,32 @@ function refuseIfAlive(
     throw new Error(formatMessage({ what, evidence: sign.evidence, advice }));
 }
 
-/** Returns the last sign of life if the node stays. Nodes are deleted only once the program has ended. */
-async function waitUntilGone(node: StoredResource, isStored: boolean): Promise<Omit<Message, "what"> | undefined> {
-    if (!program().hasEnded) return findSignOfLife(node, await readClusterOf(node));
-    for (let idleSince = performance.now(); ;) {
-        // After the last controller, there is no cluster to ask.
-        if (isStored && !(await requestStoredState()).some(({ urn }) => urn === node.urn)) return undefined;
-        const cluster = await readClusterOf(node, false);
+/**
+ * Waits for the node to leave, which it can only once the program has ended. `isWitness` finds the stored resources that
+ * show that there is still something to wait for: after the last controller, there is no cluster to ask.
+ */
+async function requireGone(
+    machine: Machine,
+    suspect: StoredResource,
+    isWitness: (stored: StoredResource) => boolean,
+): Promise<void> {
+    const { hasEnded } = program();
+    for (let node = suspect, idleSince = performance.now(); ; await sleep(POLL_INTERVAL)) {
+        if (hasEnded && !(await requestStoredState()).some(isWitness)) return;
+        const cluster = await readClusterOf(node, !hasEnded);
+        if (node.outputs["nodeName"] === "" && !("reason" in cluster)) {
+            const identity = findIdentity(machine, cluster);
+            if (identity === undefined) return;
+            node = { ...node, outputs: { ...node.outputs, ...identity } };
+        }
         // A node that has left the cluster needs its machine until it is reset.
-        if ("isBusy" in cluster && cluster.isBusy) idleSince = performance.now();
+        if (hasEnded && "isBusy" in cluster && cluster.isBusy) idleSince = performance.now();
         else {
             const sign = findSignOfLife(node, cluster);
-            if (sign === undefined || performance.now() - idleSince > IDLE_LIMIT) return sign;
+            if (sign === undefined || !hasEnded || performance.now() - idleSince > IDLE_LIMIT)
+                return refuseIfAlive(machine, node, sign);
         }
-        await sleep(POLL_INTERVAL);
     }
-}
-
-/** A program cannot see a node that awaits its deletion, so the stack's clusters are searched for the address. */
-async function findReplacedNodes(machine: Machine): Promise<StoredResource[]> {
-    const { nodes } = await readMachines();
-    const examples = new Map(nodes.map((node) => [node.outputs["clusterId"], node])).values();
-    const found = examples.map(async (example): Promise<StoredResource[]> => {
-        const cluster = await readClusterOf(example);
-        const identity = "reason" in cluster ? undefined : findIdentity(machine, cluster);
-        return identity === undefined ? [] : [{ ...example, outputs: { ...example.outputs, ...identity } }];
-    });
-    return (await Promise.all(found)).flat();
 }
 
 function findIdentity(machine: Machine, { members, nodes }: ClusterFacts): object | undefined {

@@ -20,7 +20,7 @@ import type { StoredResource } from "../../provider/model/program/stack-state";
 import { asArray, asKnownString, containsUnknown } from "../../provider/model/raw-object";
 import { sdk } from "../program-sdk";
 import { findRegistration, isInlineProgram, type Registration, registrations } from "./monitor";
-import { nameOf, readMachines, type StoredMachines } from "./stored-machines";
+import { nameOf, readMachines, type StoredMachines, UNREAD_STATE } from "./stored-machines";
 
 interface Danger {
     readonly node: StoredResource;
@@ -31,12 +31,22 @@ interface Danger {
 
 export async function findRefusals(): Promise<Message[]> {
     const stored = await readMachines();
+    if (stored.isUnread) return skipsNodeOfMachine() ? [UNREAD_STATE] : [];
     const found = (await Promise.all(stored.nodes.map((node) => findDangers(node, stored)))).flat();
     if (found.length === 0) return [];
     const mayDelete = readDeleteFilter();
     const dangers = found.filter(({ machine }) => mayDelete(machine.urn));
     const confirmed = (await Promise.all(dangers.map(unlessDead))).flat();
     return [...Map.groupBy(confirmed, ({ cause }) => cause)].map(([cause, group]) => refuse(cause, group));
+}
+
+function skipsNodeOfMachine(): boolean {
+    const isSelected = readDeleteFilter();
+    const steps = [...registrations()];
+    return (
+        steps.some(([urn]) => !isNodeUrn(urn) && isSelected(urn)) &&
+        steps.some(([urn, { result }]) => isNodeUrn(urn) && (result === "skipped" || !isSelected(urn)))
+    );
 }
 
 async function findDangers(node: StoredResource, stored: StoredMachines): Promise<Danger[]> {

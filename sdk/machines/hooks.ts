@@ -10,7 +10,7 @@ import { oncePerRun } from "../program-run";
 import { sdk } from "../program-sdk";
 import { requireMembers } from "../sdk-internals";
 import { type HookNames, type MachineRequest, registrations } from "./monitor";
-import { readMachines } from "./stored-machines";
+import { isMachineType, readMachines } from "./stored-machines";
 
 /** The state stores these names, and a delete fails if its hook is missing. Never rename them. */
 const CREATE_HOOK = { beforeCreate: "pulumi-mke-before-create" };
@@ -45,7 +45,7 @@ export const registerHooks = oncePerRun(async (): Promise<void> => {
 /** Pulumi demands `destroy --run-program` while any delete hook is stored, so only a machine that needs one gets it. */
 export async function hooksFor(request: MachineRequest): Promise<HookNames> {
     const { urn, inputs, isRetained, deletesFirst, mayBeRenamed } = request;
-    const { resources, nodesByMachine, hasCandidates } = await readMachines();
+    const { resources, nodesByMachine, hasCandidates, isUnread } = await readMachines();
     // Lets the inputs of the nodes resolve, as far as they do not wait for a resource.
     await new Promise(setImmediate);
     const storedNodes = nodesByMachine.get(urn) ?? [];
@@ -55,7 +55,7 @@ export async function hooksFor(request: MachineRequest): Promise<HookNames> {
     const unlinked = declaredNodes().filter((node) => {
         const [stored, declared] = [storedOutputsOf(node), addressesOfNode({ host: node.host })];
         if (isRetained || (stored === undefined && !isInputAddress(declared))) return false;
-        return isUnlinked(node, [...declared, ...addressesOfNode(stored ?? {})]);
+        return isUnlinked(node, [...declared, ...addressesOfNode(stored ?? {})], deletesFirst);
     });
     // Under `ignoreChanges`, `host` may still wait for this machine.
     const staysOnMachine = (node: DeclaredNode): boolean => {
@@ -63,7 +63,7 @@ export async function hooksFor(request: MachineRequest): Promise<HookNames> {
         return storedHost !== undefined && (node.host ?? storedHost) === storedHost;
     };
     const isStoredType = (): boolean => nodesByMachine.keys().some((other) => typeOfUrn(other) === typeOfUrn(urn));
-    const mayRunNode = storedNodes.length > 0 || (mayBeRenamed && !resources.has(urn) && isStoredType());
+    const mayRunNode = isUnread || storedNodes.length > 0 || (mayBeRenamed && !resources.has(urn) && isStoredType());
     if (hasCandidates || unlinked.length > 0) await registerHooks();
     return {
         ...(unlinked.length > 0 && DELETE_HOOK),
@@ -72,9 +72,14 @@ export async function hooksFor(request: MachineRequest): Promise<HookNames> {
     };
 }
 
-/** The sources of a node that follows this machine have not resolved, because the machine has yet to be registered. */
-function isUnlinked({ sourceUrns }: DeclaredNode, addresses: readonly string[]): boolean {
+/**
+ * The sources of a node that follows this machine have not resolved, because the machine has yet to be registered. Nor
+ * have those of a node that follows only an elastic IP. The final check protects that one, unless the machine goes first.
+ */
+function isUnlinked(node: DeclaredNode, addresses: readonly string[], deletesFirst: boolean): boolean {
     const isItsMachine = (urn: string): boolean =>
         !isNodeUrn(urn) && ownsAddress({ urn, outputs: registrations().get(urn)?.outputs ?? {} }, addresses);
-    return sourceUrns?.some(isItsMachine) === false;
+    if (node.sourceUrns !== undefined) return !node.sourceUrns.some(isItsMachine);
+    const types = node.awaitedSourceTypes ?? [];
+    return deletesFirst && types.length > 0 && !types.some(isMachineType);
 }

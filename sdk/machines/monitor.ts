@@ -10,7 +10,7 @@ import { listLinkInputs } from "../declared-nodes";
 import { oncePerRun } from "../program-run";
 import { loadSdkModule, sdk } from "../program-sdk";
 import { internalsOf, requireMembers } from "../sdk-internals";
-import { invokeEngine, withoutSecretMarks } from "../stored-state";
+import { findResource, withoutSecretMarks } from "../stored-state";
 import { isMachineType } from "./stored-machines";
 
 /** What this run has done with a node, or with a resource that may be a machine. */
@@ -108,8 +108,7 @@ export function isInlineProgram(): boolean {
 /** Also finds the resources that another process has registered, such as the children of a packaged component. */
 export async function findRegistration(urn: string): Promise<Registration | undefined> {
     if (registrations().has(urn)) return registrations().get(urn);
-    // The engine fails the call for a resource that the run has not registered.
-    const found = await invokeEngine("getResource", { urn }).catch(() => undefined);
+    const found = await findResource(urn);
     return found && { result: "succeeded", id: asString(found["id"]) ?? "", outputs: objectAt(found, "state") };
 }
 

@@ -62,8 +62,9 @@ export async function beforeUpdate(machine: pulumi.ResourceHookArgs): Promise<vo
     const changed = Object.keys({ ...olds, ...news }).filter(
         (name) => !HARMLESS_INPUT.test(name) && !isDeepStrictEqual(olds[name], news[name]),
     );
+    if (changed.length === 0) return;
     const [node] = await findNodesOn({ urn: machine.urn, outputs: await plainValues(machine.oldOutputs) });
-    if (node === undefined || changed.length === 0) return;
+    if (node === undefined) return;
     const erasing = changed.filter((name) => ERASING_INPUTS.includes(name));
     if (erasing.length > 0) await requireDeadNode(machine, node, erasing);
     const stops = changed.some((name) => STOPPING_INPUTS.includes(name));

@@ -1,16 +1,37 @@
 /** Runs in which Pulumi deletes or stops machines without calling the provider of their nodes (safety.md 45). */
 import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
-import { MkeControllerNode, MkeControlPlane, protectMachines } from "pulumi-mke";
+import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, protectMachines } from "pulumi-mke";
 import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { THE_END } from "../e2e/ends";
-import { Machine } from "../e2e/machines";
+import { Machine } from "../../world/support/machines";
 import { describeEngine } from "../e2e/scene";
-import { type Edit, preflight, Site } from "./machine-site";
+import { type Edit, preflight, Site } from "../../world/soak/machine-site";
 
 const SKIPPED = /the run stops before its deletes, because it skips a node whose machine may have been replaced/;
+
+class ElasticIp extends pulumi.dynamic.Resource {
+    declare readonly publicIp: pulumi.Output<string>;
+
+    constructor(name: string, args: pulumi.Inputs) {
+        super({ create: async (outs: object) => ({ id: "eip", outs }) }, name, args, {}, "cloud", "Eip");
+    }
+}
+
+/** Makes one of the engine's built-in functions fail during the program. */
+function withFailingCall(name: string, program: PulumiFn): PulumiFn {
+    type Invoke = (request: { getTok(): string }, done: (error: Error) => void) => void;
+    return () => {
+        const monitor = pulumi.runtime.getMonitor() as unknown as { invoke: Invoke };
+        const invoke = monitor.invoke.bind(monitor);
+        monitor.invoke = (request, done) =>
+            request.getTok().endsWith(name) ? done(new Error("the engine is busy")) : invoke(request, done);
+        return program();
+    };
+}
 
 describeEngine("the guards of machines", (start) => {
     it("keep the old machines if one new machine fails under --continue-on-error, and a plain up finishes", async () => {
@@ -51,7 +72,7 @@ describeEngine("the guards of machines", (start) => {
         const save = (image: string) =>
             site.engine.saveProgram(`
                 const mke = require("pulumi-mke");
-                const { Machine } = require(${JSON.stringify(`${root}/dist/test/scenes/e2e/machines`)});
+                const { Machine } = require(${JSON.stringify(`${root}/dist/test/world/support/machines`)});
                 const connection = ${JSON.stringify(site.sim.connectionArgs("c1"))}, cloud = "${site.cloud.url}";
                 const shared = { connection, cluster: { controllers: ["${site.addressOf("c1")}"] }, preflight: ${JSON.stringify(preflight)} };
                 new mke.MkeControllerNode("c1", { ...shared, host: "${site.addressOf("c1")}" });
@@ -215,6 +236,61 @@ describeEngine("the guards of machines", (start) => {
         const target = await Promise.all(["w1", "w2"].map((name) => site.machineUrn(name)));
         await site.engine.up(site.program({ inputs: { imageName: "a", flavorName: "large" } }), { target });
         assert.deepEqual([site.cloud.disrupted.length, mostAway()], [2, 1]);
+    });
+
+    it("stop a delete-first machine whose node follows only an elastic IP @long", async () => {
+        using site = await Site.start(start, "c1");
+        const [host, connection] = [site.addressOf("c1"), site.sim.connectionArgs("c1")];
+        const program = (image: string) => async () => {
+            protectMachines();
+            const { id } = site.machineOf("c1", { images: { c1: image }, fixed: true });
+            const { publicIp } = new ElasticIp("ip", { instance: id, publicIp: host });
+            new MkeControllerNode("c1", { host: publicIp, connection, cluster: { controllers: [host] }, preflight });
+        };
+        await site.engine.up(program("old"));
+        await site.engine.up(program("old"));
+        await assert.rejects(site.engine.up(program("new")), /"c1-vm" still runs the node c1/);
+        assert.deepEqual(site.cloud.ended, []);
+    });
+
+    it("take a failed read of the state or of a resource for no evidence @long", async () => {
+        using site = await Site.start(start, "c1 w1");
+        await site.engine.up(site.program());
+        const blind = (edit: Edit) => withFailingCall("readStackResourceOutputs", site.program(edit));
+        const target = [await site.machineUrn("w1")];
+        const UNREAD = /cannot check that without the stack's state/;
+        await site.engine.up(blind({ inputs: { tags: { team: "a" } } }));
+        await assert.rejects(site.engine.up(blind({ inputs: { instanceType: "large" } })), UNREAD);
+        const dropped = withFailingCall("getResource", site.program({ droppedMachine: "w1" }));
+        await assert.rejects(site.engine.preview(dropped), /the engine is busy/);
+        await assert.rejects(site.engine.up(blind({ images: { w1: "new" } }), { target }), UNREAD);
+        assert.deepEqual([site.cloud.disrupted.length, site.cloud.ended], [2, []]);
+    });
+
+    it("keep a machine whose replaced node may await its removal, while the cluster cannot be read @long", async () => {
+        using site = await Site.start(start, "c1 w1");
+        const [address, next] = [site.addressOf("w1"), site.sim.addHost("next", { address: "10.77.0.99" }).address];
+        const connection = site.sim.connectionArgs("c1");
+        const shared = { connection, cluster: { controllers: [site.addressOf("c1")] }, preflight };
+        const program =
+            (host: string, hasMachine = true) =>
+            async () => {
+                protectMachines();
+                new MkeControllerNode("c1", { ...shared, host: site.addressOf("c1"), timeouts: { connect: 2 } });
+                new MkeWorkerNode("w1", { ...shared, host });
+                if (hasMachine) site.machineOf("w1", {});
+            };
+        await site.engine.up(program(address));
+        const target = [await site.machineUrn("w1")];
+        await site.engine.up(program(next), { exclude: target });
+        site.sim.getHost("c1").refusesSsh = true;
+        const error = await site.engine.up(program(next, false), { target }).then(() => "passed", String);
+        assert.match(error, /"w1-vm" may still run a node.*the cluster cannot be read/s);
+        assert.ok(error.includes(`PULUMI_MKE_REMOVE_UNREACHABLE=${address}`), error);
+        assert.deepEqual(site.cloud.ended, []);
+        site.sim.getHost("c1").refusesSsh = false;
+        await site.engine.up(program(next, false));
+        assert.deepEqual(site.cloud.ended, [{ name: "w1", left: [] }]);
     });
 
     it("warn an inline program that registers a machine before any node, and does not call protectMachines @long", async () => {
