@@ -1,5 +1,7 @@
-/** Runs examples/ec2-nodes, and reverts a rollout that a CI job cancelled halfway. */
+/** Runs examples/ec2-nodes, through a cancelled rollout, a zone without capacity and a new instance type. */
 import assert from "node:assert/strict";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { before, it } from "mocha";
 import { balancerHooks } from "../../scenes/examples/example";
@@ -8,7 +10,7 @@ import { killProcess } from "../support/engine-processes";
 import { assertErasedAndTerminated, assertInstancesFormCluster, assertTargets, type Nodes } from "./aws/outcomes";
 import { refreshAndExpectNoChanges, withoutFailedRequest } from "./aws/steps";
 import { configureZones, describeExample } from "./aws/suite";
-import { eventually } from "./checks";
+import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";
 import { listEtcdMembers, readClusterId } from "./inspect";
 import { CONTROLLER_FLAGS, PREFLIGHT, runOn, startFirstController, WORKER_FLAGS } from "./machines";
@@ -74,6 +76,40 @@ describeExample({ name: "ec2-nodes", systemPods: false }, (lab) => {
         });
         await assertTargets(lab(), nodes);
         assert.equal(await readClusterId(nodes.controllers[0]), clusterId);
+    });
+
+    it("terminates no instance when a zone has no capacity under --continue-on-error, and a plain up finishes", async () => {
+        const { account, fleet, stack } = lab();
+        const earlier = await account.instances();
+        const { subnet } = nodes.controllers[0];
+        await account.setFull(subnet, true);
+        await stack.engine.configure({ ami: (await account.images()).next });
+        for (const _ of ["first", "retry"]) {
+            await assert.rejects(stack.pulumi("up --continue-on-error"), /no capacity.*stops before its deletes/s);
+            const running = (await account.instances()).map(({ id }) => id);
+            for (const { id } of earlier) assert.ok(running.includes(id) && !fleet.leftovers.has(id), id);
+            await assertCluster(nodes);
+        }
+        await account.setFull(subnet, false);
+        await timed("the plain up", () => stack.pulumi("up"));
+        await assertErasedAndTerminated(lab(), earlier);
+        nodes = await assertInstancesFormCluster(lab(), 2);
+    });
+
+    it("stops one controller at a time for a new instance type, in a program without replaceOnChanges", async () => {
+        const { fleet, stack } = lab();
+        const program = join(stack.folder, "example/index.ts");
+        await writeFile(program, (await readFile(program, "utf8")).replace(", { replaceOnChanges }", ""));
+        await stack.engine.configure({ controllerType: "m6i.4xlarge" });
+        const ids = nodes.controllers.map(({ id }) => id);
+        await timed("the resize", () => stack.pulumi("up"));
+        const order = fleet.powerEvents.map((event) => event.split(" ")[0]).join(" ");
+        assert.equal(order, "stopped started stopped started stopped started");
+        nodes = await assertInstancesFormCluster(lab(), 2);
+        assert.deepEqual(
+            nodes.controllers.map(({ id, type }) => [id, type]),
+            ids.map((id) => [id, "m6i.4xlarge"]),
+        );
     });
 
     it("previews no change after a refresh", () => refreshAndExpectNoChanges(lab()));

@@ -8,6 +8,8 @@ export interface Instance extends Machine {
     readonly id: string;
     readonly ami: string;
     readonly type: string;
+    readonly subnet: string;
+    readonly isRunning: boolean;
     readonly autoScalingGroup: string | undefined;
 }
 
@@ -16,6 +18,8 @@ interface InstanceDescription {
     readonly ImageId: string;
     readonly InstanceType: string;
     readonly PrivateIpAddress: string;
+    readonly SubnetId: string;
+    readonly State: { readonly Name: string };
     readonly Tags?: readonly { Key: string; Value: string }[];
 }
 
@@ -70,10 +74,10 @@ export class Account {
         return { first: first.ImageId, next: next.ImageId };
     }
 
-    /** Returns the running instances, sorted by name. */
-    async instances(): Promise<Instance[]> {
+    /** Returns the instances in these states, sorted by name. */
+    async instances(states: readonly string[] = ["running"]): Promise<Instance[]> {
         type Described = { Reservations: { Instances: InstanceDescription[] }[] };
-        const args = { Filters: [{ Name: "instance-state-name", Values: ["running"] }] };
+        const args = { Filters: [{ Name: "instance-state-name", Values: states }] };
         const { Reservations } = await this.moto.call<Described>("ec2/describe_instances", args);
         return Reservations.flatMap(({ Instances }) => Instances.map(instanceOf)).sort((a, b) =>
             a.name.localeCompare(b.name),
@@ -89,6 +93,12 @@ export class Account {
 
     async terminate({ id }: Instance): Promise<void> {
         await this.moto.call("ec2/terminate_instances", { InstanceIds: [id] });
+    }
+
+    /** Makes every launch in the subnet fail, or succeed again. */
+    async setFull(subnet: string, isFull: boolean): Promise<void> {
+        const args = { Resources: [subnet], Tags: [{ Key: "full", Value: "yes" }] };
+        await this.moto.call(isFull ? "ec2/create_tags" : "ec2/delete_tags", args);
     }
 
     async scale(AutoScalingGroupName: string, DesiredCapacity: number): Promise<void> {
@@ -125,6 +135,8 @@ function instanceOf(described: InstanceDescription): Instance {
         address: described.PrivateIpAddress,
         ami: described.ImageId,
         type: described.InstanceType,
+        subnet: described.SubnetId,
+        isRunning: described.State.Name === "running",
         autoScalingGroup: described.Tags?.find(({ Key }) => Key === "aws:autoscaling:groupName")?.Value,
     };
 }

@@ -1,9 +1,9 @@
-/** Gives each of moto's instances a lab machine, which is destroyed when the instance stops running. */
+/** Gives each of moto's instances a lab machine, which stops, starts and ends with it. */
 import { link, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { DEFAULT_MACHINE_SETUP, USE_LAB_DNS } from "../default-cluster";
 import { leftoversOn } from "../inspect";
-import { bootMachineAfter, destroyMachine, LAB_DIR, runOn, writeFileCommand } from "../machines";
+import { bootMachine, bootMachineAfter, destroyMachine, LAB_DIR, powerOff, runOn, writeFileCommand } from "../machines";
 import type { Account, Instance } from "./account";
 
 /** Creates the user of Ubuntu's images, who accepts the lab's key. */
@@ -25,6 +25,8 @@ export interface MachineImage {
 export class Fleet {
     /** By instance ID, the files and processes of k0s that an instance still had when it was terminated. */
     readonly leftovers = new Map<string, readonly string[]>();
+    /** Such as "stopped i-1" and "started i-1", in order. */
+    readonly powerEvents: string[] = [];
     private readonly known = new Map<string, Instance>();
 
     constructor(
@@ -33,11 +35,22 @@ export class Fleet {
     ) {}
 
     async sync(): Promise<void> {
-        const instances = await this.account.instances();
+        const instances = await this.account.instances(["running", "stopping", "stopped"]);
         // Terminations come first, because a successor may have the same address.
         for (const instance of this.known.values())
             if (!instances.some(({ id }) => id === instance.id)) await this.terminate(instance);
-        for (const instance of instances) if (!this.known.has(instance.id)) await this.launch(instance);
+        for (const instance of instances) {
+            const known = this.known.get(instance.id);
+            if (known === undefined) await this.launch(instance);
+            else if (known.isRunning !== instance.isRunning) await this.switchPower(instance);
+        }
+    }
+
+    private async switchPower(instance: Instance): Promise<void> {
+        this.known.set(instance.id, instance);
+        await (instance.isRunning ? bootMachine(instance) : powerOff(instance));
+        this.powerEvents.push(`${instance.isRunning ? "started" : "stopped"} ${instance.id}`);
+        console.log(`lab: ${this.powerEvents.at(-1)}`);
     }
 
     private async launch(instance: Instance): Promise<void> {

@@ -12,7 +12,8 @@ from urllib.parse import urlparse
 
 import boto3
 from moto.core.types import Base64EncodedString
-from moto.ec2.models.instances import Instance
+from moto.ec2.exceptions import EC2ClientError
+from moto.ec2.models.instances import Instance, InstanceBackend
 from moto.ec2.models.launch_templates import LaunchTemplateVersion
 from moto.ec2.models.subnets import Subnet
 from moto.server import ThreadedMotoServer
@@ -21,6 +22,7 @@ from werkzeug import Request, Response, run_simple
 client = functools.cache(boto3.client)
 request_ip = Subnet.request_ip
 prep_nics = Instance.prep_nics
+run_instances = InstanceBackend.run_instances
 
 
 def request_released_ip(subnet, ip, instance):
@@ -35,6 +37,15 @@ def prep_nics_and_groups(instance, *args, **kwargs):
     """EC2 reports the security groups of the primary network interface as the instance's, which moto does not."""
     prep_nics(instance, *args, **kwargs)
     instance.security_groups = list(instance.nics[0].group_set)
+
+
+def run_unless_full(backend, *args, **kwargs):
+    """A subnet with the tag `full` has no capacity. The provider would retry EC2's own error code for most of an hour."""
+    interfaces = [kwargs, *(kwargs.get("nics") or [])]
+    subnets = [one.get("subnet_id") or one.get("SubnetId") for one in interfaces]
+    if any(tag["key"] == "full" for one in filter(None, subnets) for tag in backend.get_subnet(one).get_tags()):
+        raise EC2ClientError("Unsupported", "This zone has no capacity.")
+    return run_instances(backend, *args, **kwargs)
 
 
 def typed_user_data(version):
@@ -55,6 +66,7 @@ def call_boto(request):
 
 Subnet.request_ip = request_released_ip
 Instance.prep_nics = prep_nics_and_groups
+InstanceBackend.run_instances = run_unless_full
 LaunchTemplateVersion.user_data = property(typed_user_data)
 subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 endpoint = urlparse(os.environ["AWS_ENDPOINT_URL"])
