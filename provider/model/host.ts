@@ -91,6 +91,8 @@ export interface HostFacts {
     readonly tokenFile: "absent" | "blank" | "token";
     /** A controller without `--token-file` has a join token on its command line, or in `K0S_TOKEN`. */
     readonly otherTokenSource?: "argument" | "variable";
+    /** A controller's unit file has `--token-file`, but the command that systemd has loaded does not. */
+    readonly isTokenFlagUnloaded?: true;
     /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */
     readonly apiServer: string | undefined;
     readonly marker: HostMarker | undefined;

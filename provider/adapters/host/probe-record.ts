@@ -39,6 +39,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     "binary-version": "maybe",
     "start-config-newer": "maybe",
     "start-token": "maybe",
+    "start-token-unloaded": "maybe",
     "start-fault": "many",
     "start-pid": "maybe",
     "start-version": "maybe",

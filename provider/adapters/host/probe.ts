@@ -110,6 +110,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...(record.optional("start-token") !== undefined && {
             otherTokenSource: record.oneOf("start-token", ["argument", "variable"]),
         }),
+        ...(record.optional("start-token-unloaded") !== undefined && { isTokenFlagUnloaded: true }),
         apiServer: record.optional("api-server") || undefined,
         marker: readMarker(record),
         ...omitUndefined({ environment: record.optional("environment"), certificates: parseCertificates(record) }),

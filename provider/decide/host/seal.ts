@@ -33,17 +33,27 @@ export function unsealedWarning(host: HostFacts, obstacle?: string): string | un
     const ignoresVariable = status.state === "responding" && isOlder(status.version, VERSION_WITH_TOKEN_VARIABLE);
     const hasUselessVariable = otherTokenSource === "variable" && ignoresVariable;
     if (!lacksTokenFile(host) || (otherTokenSource !== undefined && !hasUselessVariable)) return undefined;
+    const [lack, remedy] = host.isTokenFlagUnloaded
+        ? [
+              "systemd has not loaded its service's --token-file",
+              "To load it by hand, run `systemctl daemon-reload` on the host.",
+          ]
+        : [
+              "its service has no --token-file",
+              `To add it by hand, see ${documentPath("clusters.md")}#seal-the-first-controller`,
+          ];
     return formatMessage({
-        what: "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data",
+        what: `${lack}, so k0s would create a second cluster if it lost its etcd data`,
         evidence: obstacle,
         advice: [
             hasUselessVariable ? "First remove K0S_TOKEN, which this k0s ignores, from the service." : undefined,
             obstacle === undefined ? "Once etcd has another voter, the node's next update adds the flag." : undefined,
-            `To add it by hand, see ${documentPath("clusters.md")}#seal-the-first-controller`,
+            remedy,
         ],
     });
 }
 
-function lacksTokenFile({ units: { controller } }: HostFacts): boolean {
+function lacksTokenFile({ units: { controller }, isTokenFlagUnloaded }: HostFacts): boolean {
+    if (isTokenFlagUnloaded) return true;
     return controller !== undefined && lastFlagValue(controller.args, "--token-file") === undefined;
 }

@@ -45,11 +45,12 @@ function isDue({ hostFacts, clusterFacts }: HostOperation): boolean {
 
 const sealService = stage(SEAL_STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { target, hostFacts } = operation;
+    await operation.heldLock.assertHeld();
+    if (hostFacts.isTokenFlagUnloaded) return target.service("reread", "controller", deadline);
     const { init, unit, path } = await readService(operation, deadline);
     const reason = findUneditableReason(unit, init, "controller", hostFacts.units.controller?.args ?? []);
     if (reason !== undefined)
         throw new RefusedError({ stage: SEAL_STAGE, host: target.address, what: `${path} ${reason}` });
-    await operation.heldLock.assertHeld();
     // A real token may be an administrator's. An empty file could count as no token at all.
     if (hostFacts.tokenFile !== "token") await writeBlankToken(operation, deadline);
     await addTokenFlag(operation, { init, unit, path }, deadline);

@@ -38,6 +38,7 @@ const SYSTEMD = `mkdir -p /run/systemd/system ${UNIT}.d
 cat >/run/fake/systemctl <<'END'
 #!/bin/sh
 . /run/unit
+[ -z "$loaded" ] || case $* in *ExecStart*) echo "ExecStart={ path=${K0S} ; argv[]=${K0S} $loaded ; ignore_errors=no }" ;; esac
 printf 'LoadState=%s\\nUnitFileState=%s\\nActiveState=active\\nSubState=running\\nFragmentPath=%s\\n\\n' $load $state $file
 printf 'LoadState=not-found\\nActiveState=inactive\\n'
 END
@@ -76,6 +77,7 @@ function assertFound(setup: string, changes: readonly Change[]): void {
             ...findStartProblems(facts).map(({ kind }) => kind),
             ...(facts.nextStart?.isConfigNewer ? ["config-newer"] : []),
             ...(facts.otherTokenSource ? [`token ${facts.otherTokenSource}`] : []),
+            ...(facts.isTokenFlagUnloaded ? ["unloaded"] : []),
             ...subcommands.map((name) => `ran ${name}`),
         ];
     });
@@ -123,6 +125,16 @@ describeWithBothToolsets("the probe of the next start", () => {
         const restart = `K0S_TOKEN=s3cret ${K0S} controller </dev/null >/dev/null 2>&1 &
 until [ /proc/$!/exe -ef ${K0S} ]; do :; done; printf '${STATUS}' $! >/run/status`;
         assertFound(`${SYSTEMD}\n${restart}`, [[":", "token variable"]]);
+    }).timeout("1m");
+
+    it("finds a --token-file that systemd has not loaded", () => {
+        const load = (args: string): string => `echo 'loaded="${args}"' >>/run/unit`;
+        assertFound(SYSTEMD, [
+            [load("controller")],
+            [`sed -i 's|--labels=a=b|& --token-file=/t|' ${UNIT}`, "unloaded"],
+            [`echo Environment=K0S_TOKEN=s3cret >>${UNIT}`, "token variable", "unloaded"],
+            [load("controller --token-file=/t --a-token=s3cret")],
+        ]);
     }).timeout("1m");
 
     it("finds changes to an OpenRC service", () => {

@@ -7,6 +7,7 @@ import type { Unit } from "../../world/sim/model/units";
 const TOKEN_FILE = "/etc/k0s/k0stoken";
 const UNSEALED = /cp-n1: warning: its service has no --token-file/;
 const TOKEN = "H4sI".repeat(60);
+const LOCK_EXPIRY = 960;
 const start = { cp: "c1 c2 c3" };
 const LABELLED = { all: { labels: { tier: "a" } } };
 
@@ -92,6 +93,44 @@ describeScenes("another tool's first controller", __filename, [
             assert.equal(await clustersAfterDataLoss(scene), 1);
         },
     },
+    {
+        title: "is sealed by the next update if a run was killed before systemd loaded the flag",
+        start,
+        async play(scene) {
+            removeFlag(scene);
+            const restore = scene.sim.world.requests.intercept(({ type, host }) => {
+                if (type !== "ssh" || host !== "c1" || !unitOf(scene).command.includes(TOKEN_FILE)) return undefined;
+                scene.kill();
+                return "dropped";
+            });
+            await scene.tryUp(LABELLED);
+            restore();
+            assert.equal(unitOf(scene).flag("token-file"), undefined);
+            await scene.wait(LOCK_EXPIRY);
+            await scene.up(LABELLED);
+            assert.equal(await clustersAfterDataLoss(scene), 1);
+        },
+    },
+    ...["an update", "the printed command"].map((remedy): SceneCase => ({
+        title: `causes a warning while systemd has not loaded an administrator's flag, until ${remedy} loads it`,
+        start,
+        async play(scene) {
+            removeFlag(scene);
+            const args = [...unitOf(scene).args, "--token-file=/etc/k0s/own"];
+            scene.sim.getHost("c1").files.write("/etc/k0s/own", "# placeholder", 0o600);
+            unitOf(scene).writeFile(args);
+            assert.equal(await scene.refresh({ expectNoChanges: true }), "");
+            assert.match(
+                scene.warnings,
+                /systemd has not loaded its service's --token-file[^]*`systemctl daemon-reload`/,
+            );
+            if (remedy === "an update") await scene.up(LABELLED);
+            else unitOf(scene).reload();
+            await scene.refresh();
+            assert.doesNotMatch(scene.warnings, /--token-file/);
+            assert.deepEqual([unitOf(scene).args, await clustersAfterDataLoss(scene)], [args, 1]);
+        },
+    })),
     {
         title: "is sealed by an update of its flags, which a revert undoes @long",
         start,

@@ -134,8 +134,13 @@ check_keys() {
 
 # Finds a join token that is not in a token file. The running k0s also shows a variable that no file of the service sets.
 check_token_source() {
+    # Until its next reload, systemd restarts k0s with the command that it has loaded.
+    case $command in *--token-file*)
+        case ${loaded_command:-$command} in *--token-file*) return 0 ;; esac
+        emit start-token-unloaded yes
+        ;;
+    esac
     case $command in
-    *--token-file*) return 0 ;;
     *[\ \"\']'(cut)'*) emit start-token argument && return 0 ;;
     esac
     # shellcheck disable=SC2086 # lists of paths, and systemd expands patterns too

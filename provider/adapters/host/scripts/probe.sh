@@ -196,7 +196,7 @@ emit_unit() {
 # Queries both services with one systemctl call. An empty line ends each service's properties.
 systemd_units() {
     set -- controller worker
-    load='' state='' active='' sub='' restarts='' fragment='' drop_ins=''
+    load='' state='' active='' sub='' restarts='' fragment='' drop_ins='' exec_start=''
     while IFS='=' read -r key value; do
         case $key in
         LoadState) load=$value ;;
@@ -206,15 +206,16 @@ systemd_units() {
         NRestarts) restarts=$value ;;
         FragmentPath) fragment=$value ;;
         DropInPaths) drop_ins=$value ;;
+        ExecStart) exec_start=$value ;;
         '')
             systemd_unit "$1"
             shift
-            load='' state='' active='' sub='' restarts='' fragment='' drop_ins=''
+            load='' state='' active='' sub='' restarts='' fragment='' drop_ins='' exec_start=''
             ;;
         esac
     done <<END
 $(limited 20 systemctl show k0scontroller.service k0sworker.service \
-        -p LoadState,UnitFileState,ActiveState,SubState,NRestarts,FragmentPath,DropInPaths)
+        -p LoadState,UnitFileState,ActiveState,SubState,NRestarts,FragmentPath,DropInPaths,ExecStart)
 
 END
     [ $# = 0 ] || fail 'systemctl does not respond'
@@ -227,7 +228,7 @@ systemd_unit() {
     case $load/$active in not-found/inactive | not-found/failed) return 0 ;; esac
     # `enabled-runtime` ends with the next boot. The other units cannot be enabled, and are started by another unit.
     case $state in enabled | static | generated | alias | indirect) enabled=yes ;; *) enabled=no ;; esac
-    unit_load=$load
+    unit_load=$load loaded_command=$exec_start
     # A boot also loads the drop-ins that systemd has not read yet.
     for file in "/etc/systemd/system/k0s$1.service.d"/*.conf; do
         case " $drop_ins " in *" $file "*) ;; *) [ ! -f "$file" ] || drop_ins="$drop_ins $file" ;; esac

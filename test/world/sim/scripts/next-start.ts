@@ -41,6 +41,7 @@ export function nextStartFacts({ files, units }: SimHost, dataDir: string): Fact
         "start-fault": faults,
         "start-config-newer": isConfigNewer ? "yes" : undefined,
         "start-token": otherTokenSource(unit),
+        "start-token-unloaded": hasUnloadedTokenFlag(unit) ? "yes" : undefined,
         "start-version": content === undefined || isRunningFile ? undefined : (version ?? ""),
         "running-command-b64":
             runningCommand === unit.command
@@ -49,8 +50,14 @@ export function nextStartFacts({ files, units }: SimHost, dataDir: string): Fact
     };
 }
 
+function hasUnloadedTokenFlag({ name, command, args }: Unit): boolean {
+    const isLoaded = args.length === 0 || args.join(" ").includes("--token-file");
+    return name === "k0scontroller" && command.includes("--token-file") && !isLoaded;
+}
+
 function otherTokenSource(unit: Unit): string | undefined {
-    if (unit.name !== "k0scontroller" || unit.command.includes("--token-file")) return undefined;
+    if (unit.name !== "k0scontroller") return undefined;
+    if (unit.command.includes("--token-file") && !hasUnloadedTokenFlag(unit)) return undefined;
     return (unit.tokenArgument && "argument") ?? (unit.tokenVariable && "variable");
 }
 
