@@ -39,6 +39,8 @@ describe("the script that asks whether a reboot is required", () => {
     for (const [tools, expected] of [
         [{ dpkg: 0, flag: 0 }, "yes"],
         [{ dpkg: 0 }, "no"],
+        [{ update_engine_client: 0, flag: 0 }, "yes"],
+        [{ update_engine_client: 0 }, "no"],
         [{ "needs-restarting": 1 }, "yes"],
         [{ "needs-restarting": 0 }, "no"],
         [{ dnf5: 1 }, "yes"],

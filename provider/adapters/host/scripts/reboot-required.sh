@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FLAG_FILE (which Debian's and Ubuntu's packages create)
+# in:  FLAG_FILE (which Debian's and Ubuntu's packages create, and Flatcar's update engine)
 # out: yes, no, or unknown if the distribution's tool is missing
 
 # ask COMMAND…: if a reboot is required, dnf exits with 1 and zypper with 102
@@ -25,7 +25,7 @@ elif have dnf && ! have dnf5 && dnf --help 2>/dev/null | grep -q '^needs-restart
     ask dnf needs-restarting -r
 elif have zypper; then
     ask zypper needs-rebooting
-elif have dpkg; then
+elif have dpkg || have update_engine_client; then
     printf no
 else
     printf unknown
