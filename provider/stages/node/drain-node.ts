@@ -10,7 +10,6 @@ import { type Operation } from "../operation";
 import { withDrainPolicy } from "./drain-policy";
 import { Drain, type DrainScope } from "./drain-round";
 import { allowGracePeriods } from "./grace-periods";
-import { timeoutAdvice } from "../workloads/overrides";
 import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { protectsWorkloads } from "../../decide/workloads/protection";
@@ -99,9 +98,6 @@ async function evictAll(
         };
     };
     const isReversible = protectsWorkloads(operation.handover);
-    const advice = [
-        "Check the disruption budgets, finalizers and webhooks of these pods.",
-        `If they only need longer, ${timeoutAdvice(operation)}.`,
-    ];
+    const advice = "Check the disruption budgets, finalizers and webhooks of these pods.";
     return withDrainPolicy(operation, { stage: DRAIN_STAGE, deadline, isReversible, advice, poll }, scope.selects);
 }

@@ -10,7 +10,6 @@ import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/checks/system-pods";
 import type { Operation } from "../operation";
 import { loggedStage, onlyIf, type Outcome, nothingToDo } from "../stage";
-import { timeoutAdvice } from "../workloads/overrides";
 import { withDrainPolicy } from "./drain-policy";
 import { allowGracePeriods } from "./grace-periods";
 import { isGone } from "../../decide/workloads/pod-outlook";
@@ -28,7 +27,7 @@ export const applyEvictTaint = onlyIf(
             const taint = parseTaint(operation.inputs.drain.evictTaint ?? "");
             await operation.heldLock.assertHeld();
             await addTaint(operation, taint);
-            const advice = `Check the finalizers and grace periods of these pods, or ${timeoutAdvice(operation)}.`;
+            const advice = "Check the finalizers and grace periods of these pods.";
             const poll = (): Promise<PollResult<Outcome>> => pollTaintEvictions(operation, taint, deadline);
             return withDrainPolicy(operation, { stage: STAGE, deadline, advice, poll });
         },

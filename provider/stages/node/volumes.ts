@@ -13,7 +13,6 @@ import type { NodeObject } from "../../model/cluster";
 import { redactToSingleLine } from "../../model/options/secrets";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
-import { timeoutAdvice } from "../workloads/overrides";
 import type { DrainConditions } from "./drain-node";
 import { withDrainPolicy } from "./drain-policy";
 
@@ -47,7 +46,7 @@ export const waitForVolumeDetach = stage(
             const cause = failed ? ` (the ${redactToSingleLine(describeAttachmentError(failed), inputs)})` : "";
             return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}${cause}` };
         };
-        const advice = `Check \`kubectl get volumeattachments\` and the CSI driver's logs, or ${timeoutAdvice(operation)}.`;
+        const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs.";
         return withDrainPolicy(operation, { stage: STAGE, deadline, maxInterval: 5000, advice, poll });
     },
 );

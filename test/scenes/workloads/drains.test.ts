@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { AppOptions } from "../../world/sim";
+import { type AppOptions, RESOURCES } from "../../world/sim";
 import { isCordon, isEviction, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
@@ -43,6 +43,23 @@ describeScenes("a drain", __filename, [
             scene.apps.add(SLOW);
             assert.match(await scene.tryUp(FIRST_REPLACED), /The node stays, because it holds data of default\/db-0/);
             assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "that a storage operator holds offers a longer timeout before the waiver, and passes with it",
+        start: { ...start, plain: true },
+        async play(scene) {
+            const owner = { apiVersion: "longhorn.io/v1beta2", kind: "InstanceManager" };
+            scene.apps.add({ name: "manager", kind: "Custom", owner, on: ["w1"], budget: { minAvailable: 1 } });
+            const errors = await scene.tryUp(FIRST_REPLACED);
+            const offer = /The node stays.*\n.*remain in the program:\n +drain: { timeout: (\d+) }\nTo erase it/;
+            const timeout = Number(offer.exec(errors)?.[1] ?? assert.fail(errors));
+            // Longhorn deletes the budget once it has rebuilt the node's last replicas elsewhere.
+            scene.sim.world.clock.after(900, () => {
+                scene.sim.cluster.store.delete(RESOURCES.budgets, "manager", "default");
+            });
+            await scene.up({ ...FIRST_REPLACED, all: { drain: { timeout } } });
+            assert.deepEqual(scene.erased, ["w1"]);
         },
     },
     {
