@@ -149,6 +149,8 @@ export interface Peers {
     listControllers(including?: "queued"): PeerController[];
     /** Undefined unless Pulumi has shown that Node's resource to this run. */
     findNode(node: NodeObject): PeerNode | undefined;
+    /** Opens the peer, unless this run has seen cloud-init's result for the current boot of its Node. */
+    hasCloudInitFailed(peer: PeerNode, node: NodeObject | undefined): Promise<boolean>;
     /** Whether this run may still update another controller. */
     hasPendingControllers(): boolean;
     /** The changes of settings that this run has made on controllers. Shared by the run's operations. */
@@ -175,6 +177,7 @@ export interface MemberHost extends HostContext, Pick<Operation, "previousFiles"
 export const NO_PEERS: Peers = {
     listControllers: () => [],
     findNode: () => undefined,
+    hasCloudInitFailed: () => Promise.resolve(false),
     hasPendingControllers: () => false,
     get changes() {
         return [];

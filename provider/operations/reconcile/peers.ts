@@ -1,6 +1,7 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
 import { isFailure, UNREACHABLE } from "../../basics/errors";
 import { risksLeakingCredentials } from "../../decide/join/early-copy";
+import type { HostFacts } from "../../model/host";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
@@ -36,6 +37,18 @@ export function peersOf(run: Run, operation: Operation): Peers {
         findNode(node) {
             const outs = outputs.findNode(clusterId, node);
             return outs && { inputs: inputsFromOutputs(outs), open: () => openPeer(run, operation, outs) };
+        },
+        async hasCloudInitFailed(peer, node) {
+            const probes = run.clusterOf(clusterId).cloudInitProbes;
+            const key = `${node?.uid} ${node?.bootId}`;
+            const probe = async (): Promise<HostFacts> => (await peer.open()).hostFacts;
+            let facts: HostFacts | undefined;
+            try {
+                facts = await (node?.bootId === undefined ? probe() : probes.getOrInsertComputed(key, probe));
+                return facts.hasCloudInitFailed === true;
+            } finally {
+                if (facts === undefined || facts.runsCloudInit === true) probes.delete(key);
+            }
         },
         hasPendingControllers: () =>
             program.nodes().some(({ kind, owner, component, progress }) => {

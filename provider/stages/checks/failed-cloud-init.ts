@@ -59,10 +59,11 @@ async function isNewAndFailed(
     operation: Operation,
     { name, peer }: Pick<JoinedSuccessor, "name" | "peer">,
 ): Promise<boolean> {
-    const { clusterFacts, log, nodeName } = operation;
+    const { clusterFacts, log, nodeName, peers } = operation;
     const objects = [...clusterFacts.nodes, ...clusterFacts.controlNodes];
     const joinedAt = (one: string): number => objects.find((object) => object.name === one)?.createdAt ?? 0;
     if (peer === undefined || joinedAt(name) <= joinedAt(nodeName)) return false;
     if (isHealthWaived({ ...operation, nodeName: name, inputs: peer.inputs })) return false;
-    return (await checkOrWarn(log, `cloud-init on ${name}`, peer.open()))?.hostFacts.hasCloudInitFailed === true;
+    const hasFailed = peers.hasCloudInitFailed(peer, findNodeByName(clusterFacts.nodes, name));
+    return (await checkOrWarn(log, `cloud-init on ${name}`, hasFailed)) === true;
 }

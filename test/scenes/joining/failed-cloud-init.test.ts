@@ -109,6 +109,20 @@ describeScenes("a machine whose cloud-init has failed", __filename, [
         },
     },
     {
+        title: "is looked for with as many probes of a new host, however many workers it may succeed",
+        start: { ...SMALL, pools: { pool: "w1 w2 w3" } },
+        async play(scene) {
+            const probed: string[] = [];
+            scene.sim.world.requests.intercept(({ type, what, host }) => {
+                if (type === "ssh" && what === "probe") probed.push(host);
+            });
+            await scene.up({ pools: { pool: "w4 w5 w6" } });
+            const besideThree = probed.splice(0).filter((name) => name === "w4").length;
+            await scene.up({ pools: { pool: "w1 w5 w6" } });
+            assert.equal(besideThree, probed.filter((name) => name === "w1").length);
+        },
+    },
+    {
         title: "replaces a dead node @long",
         start: START,
         async play(scene) {
