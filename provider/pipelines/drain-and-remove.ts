@@ -13,6 +13,7 @@ import { ownershipMarkerOf } from "../decide/identity/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import { settleEffects } from "../effects";
 import type { DrainRecord } from "../model/drains/workloads";
+import { recordIfCutOff } from "../stages/health/cut-off-predecessor";
 import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
@@ -72,6 +73,7 @@ async function runDrainAndRemoval(operation: Operation, removal: Removal, sequen
     try {
         await settleEffects(operation, "removing");
         await runRemovalPhaseChecks(operation, removal, "cluster");
+        if (removal.node) await recordIfCutOff(operation, removal.node);
         if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
         const turnBeganAt = performance.now();

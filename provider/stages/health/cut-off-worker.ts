@@ -1,6 +1,7 @@
 /**
  * A new worker can be Ready although no other node reaches its pods, as on EC2 with the source/destination check. A
- * NetworkPolicy has the same effect on purpose, so the worker is at fault only if the existing nodes pass the same test.
+ * NetworkPolicy has the same effect on purpose, so the worker is at fault only if the existing nodes pass the same test,
+ * and it replaces none that fails it.
  */
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { GLITCH_MS } from "../../decide/health/glitches";
@@ -15,6 +16,7 @@ import { NETWORK_ADVICE, warnIfCutOff } from "../node/wait-for-pods";
 import type { HostOperation } from "../operation";
 import { action, loggedStage } from "../stage";
 import { overrideAdvice } from "../workloads/overrides";
+import { replacesCutOffNode } from "./cut-off-predecessor";
 import { listEstablishedNodes } from "./default-deny";
 import { measureNetwork } from "./measure";
 import { withProbePod } from "./probe-pod";
@@ -49,7 +51,8 @@ const waitForPodTraffic = loggedStage(
         const clusterFacts = { ...operation.clusterFacts, nodes: await cluster.kube.nodes() };
         const node = findNodeByName(clusterFacts.nodes, nodeName);
         const worker = { ...operation, clusterFacts };
-        if (node === undefined || !(wasCutOff(worker) || (await areOthersReachable(worker)))) {
+        const standsOut = node !== undefined && (wasCutOff(worker) || (await areOthersReachable(worker)));
+        if (!standsOut || (await replacesCutOffNode(worker))) {
             warnIfCutOff(worker);
             return;
         }

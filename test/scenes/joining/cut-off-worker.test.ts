@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
+import { isScript } from "../../world/engine/events";
 import { isCordon, type Scene, type SceneStart } from "../../world/engine/scene";
 
 const START: SceneStart = {
@@ -10,6 +11,7 @@ const START: SceneStart = {
     all: { timeouts: { ready: 120 } },
 };
 const WITH_KUBELETS: SceneStart = { ...START, cp: "c1 c2 c3", role: "controller+worker" };
+const IN_DMZ: SceneStart = { ...START, pools: { pool: "w1 w2 w3 w4" } };
 const ADD_W3 = { pools: { pool: "w1 w2 w3" } };
 const CUT_OFF = /its pods are cut off, although those of the existing nodes are not/;
 const WARNING = /its pods appear to be cut off/;
@@ -122,6 +124,50 @@ describeScenes("a new worker whose pods no other node reaches", __filename, [
             cutOff(scene, "w1 w2 w3");
             await scene.up(ADD_W3);
             assert.match(scene.warnings, WARNING);
+        },
+    },
+    {
+        title: "replaces a worker that is cut off too, but no other",
+        start: IN_DMZ,
+        async play(scene) {
+            cutOff(scene, "w1 w5");
+            const errors = await scene.tryUp({ pools: { pool: "w1 w2=w5 w3 w4" } });
+            assert.match(errors, CUT_OFF);
+            assert.match(errors, /raise `timeouts.ready`.*PULUMI_MKE_ACCEPT_DEGRADED/s);
+            await scene.up({ pools: { pool: "w1 w2 w3 w4" } });
+            cutOff(scene, "w6");
+            await scene.up({ pools: { pool: "w1=w6 w2 w3 w4" } });
+            assert.match(scene.warnings, WARNING);
+            assert.deepEqual(scene.usable, ["w2", "w3", "w4", "w6"]);
+        },
+    },
+    {
+        title: "joins once the program drops a worker that is cut off too, which excuses no second one @long",
+        start: IN_DMZ,
+        async play(scene) {
+            cutOff(scene, "w1 w5 w6");
+            assert.match(await scene.tryUp({ pools: { pool: "w1 w2 w3 w4 w5" } }), CUT_OFF);
+            for (const run of ["first", "second"]) {
+                assert.match(await scene.tryUp({ pools: { pool: "w3 w4 w5 w6" } }), CUT_OFF, run);
+                assert.equal(scene.usable.length, 5, run);
+            }
+        },
+    },
+    {
+        title: "replaces a worker that was cut off too and is deleted first, also after a kill @long",
+        start: { ...IN_DMZ, per: { w1: { triggers: ["1"] }, w2: { triggers: ["1"] } } },
+        async play(scene) {
+            const edit = (w1: string, w2: string): SceneStart => ({
+                ...IN_DMZ,
+                per: { w1: { triggers: [w1] }, w2: { triggers: [w2] } },
+            });
+            cutOff(scene, "w1");
+            scene.once(isScript("install-service"), scene.kill);
+            await scene.tryUp(edit("2", "1"));
+            await scene.up(edit("2", "1"));
+            assert.deepEqual(scene.usable, ["w1", "w2", "w3", "w4"]);
+            scene.once(isScript("install-service"), () => cutOff(scene, "w2"));
+            assert.match(await scene.tryUp(edit("2", "2")), CUT_OFF);
         },
     },
     {

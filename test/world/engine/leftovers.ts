@@ -9,6 +9,8 @@ const LASTING_ANNOTATIONS = [
     /^(maintenance-ids|moved-from|given-up|removed-controllers|failing-before-upgrade|manifests|lost-in-restore)$/,
     // These outlast a reverted replacement. The first expires, and the second only adds checks to a later removal.
     /^(before-join|successor-.*)$/,
+    // This expires too.
+    /^cut-off-.*$/,
     /^(join-token-.*|revoked-join-token)$/,
 ];
 const PREFIX = "pulumi-mke/";
