@@ -3,12 +3,15 @@
  * `diff` reads the cluster once per run, and refreshes the nodes on which an earlier run has left a trace.
  */
 import { formatMessage } from "../basics/message";
+import { externalHostOf } from "../adapters/k0s/api-address";
+import { virtualAddressesOf } from "../adapters/k0s/network";
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { checkOrWarn } from "../basics/best-effort";
 import { Deadline, waitFor } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { isFailure, reasonOf } from "../basics/errors";
 import { silentLog } from "../basics/log";
+import type { ClusterConnection } from "../cluster/helper";
 import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/repair/refuse-repair";
@@ -56,21 +59,27 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
         // A cluster is slowest after a killed join, which is also when this read matters most.
         const stored = await readStoredNodes(run, olds.owner);
         const limit = "nodes" in stored && stored.pendingCreates.length > 0 ? Infinity : READ_CLUSTER_SECONDS;
-        const readPatiently = <T>(action: (kube: Kube) => Promise<T>): Promise<T> =>
+        const readPatiently = <T>(action: (cluster: ClusterConnection) => Promise<T>): Promise<T> =>
             withClusterOf(
                 node,
                 Deadline.afterSeconds(shortTimeoutSeconds(inputs)),
-                ({ kube }) =>
+                (cluster) =>
                     waitFor({
                         stage: "inspecting the cluster",
                         deadline: Deadline.afterSeconds(Math.min(inputs.timeouts.api, limit)),
-                        poll: async () => ({ done: await action(kube) }),
+                        poll: async () => ({ done: await action(cluster) }),
                     }),
                 { candidates, unresponsiveHosts: run.unresponsiveHosts },
             );
-        const { traces, recentLocks } = await readPatiently((kube) => listTraces(kube, olds.owner));
+        const { traces, recentLocks } = await readPatiently(({ kube, config }) => {
+            run.outputs.sharedApiHosts.set(
+                olds.clusterId,
+                virtualAddressesOf(config).concat(externalHostOf(config) ?? []),
+            );
+            return listTraces(kube, olds.owner);
+        });
         const mayBeBusy = recentLocks.length > 0 && isPreview(run, olds);
-        if (!mayBeBusy || !(await readPatiently((kube) => isAnyHolderRunning(kube, recentLocks)))) return traces;
+        if (!mayBeBusy || !(await readPatiently(({ kube }) => isAnyHolderRunning(kube, recentLocks)))) return traces;
         log.line(
             "another update of this stack is running, so this preview may show what that update is changing",
             "quiet",

@@ -7,6 +7,7 @@ import { rowLog } from "../basics/diagnostics";
 import { haveCommonAddress, isLoopback, serverOfUrl } from "../model/addresses";
 import { asString, type RawObject } from "../model/raw-object";
 import { readField } from "../model/settings/config-fields";
+import type { KnownOutputs } from "../run/known-outputs";
 import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";
 import { listedControllerHosts } from "./review-host-lists";
 
@@ -15,8 +16,7 @@ export class RedirectReview {
     private readonly departing: RawObject[] = [];
     private unannounced: NodeOutputs[] = [];
 
-    /** `announced` receives the token of each worker whose redirect is announced. */
-    constructor(private readonly announced: Set<string | undefined>) {}
+    constructor(private readonly outputs: KnownOutputs) {}
 
     addDeparting(controller: RawObject): void {
         this.departing.push(controller);
@@ -27,7 +27,7 @@ export class RedirectReview {
 
     /** Call after the worker's `diff`. */
     addWorker(worker: NodeOutputs): void {
-        if (this.announced.has(worker.token)) return;
+        if (this.outputs.announcedRedirects.has(worker.token)) return;
         const effect = this.announce(worker);
         if (effect === undefined) this.unannounced.push(worker);
         else rowLog(diagnosticRowOf(worker), "info").line(`a controller leaves. Effect: ${effect}`);
@@ -37,7 +37,7 @@ export class RedirectReview {
     announce(worker: NodeOutputs, news: RawObject = { ...worker }): string | undefined {
         const server = worker.role === "worker" ? this.findDepartingServer(worker, news) : undefined;
         if (server === undefined) return undefined;
-        this.announced.add(worker.token);
+        this.outputs.announcedRedirects.add(worker.token);
         // Conditional, because the controller may stay: a pool's `cluster` is unknown while its control plane changes.
         return `k0s restarts to use another controller if ${server} is removed`;
     }
@@ -57,7 +57,8 @@ export class RedirectReview {
         if (isAmong(departing.flatMap(({ host, peerAddress }) => [host, peerAddress]))) return server;
         // Pulumi does not store the redirect that a controller's delete makes, so an unknown IP address may be outdated.
         const external = departing.map(({ k0sConfig }) => readField(k0sConfig, ["spec", "api", "externalAddress"]));
-        const stays = wasListed || isLoopback(server) || isAmong(external);
+        const shared = this.outputs.sharedApiHosts.get(worker.clusterId) ?? [];
+        const stays = wasListed || isLoopback(server) || isAmong([...external, ...shared]);
         return stays || isIP(server) === 0 ? undefined : unknownServer;
     }
 }

@@ -25,6 +25,8 @@ export class KnownOutputs {
     readonly announced = new Map<string | undefined, Impact>();
     /** The tokens of the workers that may restart because their controller leaves. */
     readonly announcedRedirects = new Set<string | undefined>();
+    /** By cluster: the API's external address and virtual IPs, as a live `diff` has read them. The program may declare neither. */
+    readonly sharedApiHosts = new Map<string | undefined, readonly string[]>();
     /** The tokens of the degraded nodes that this run updates, which starts a stopped k0s. */
     readonly announcedRepairs = new Set<string | undefined>();
     /** By cluster and Node name, then by machine ID: a successor may have its predecessor's name. */

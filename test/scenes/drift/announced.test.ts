@@ -205,6 +205,15 @@ describeScenes("an update does only what its diff announced", __filename, [
         },
     },
     {
+        title: "replacing a controller announces no restart of workers behind a load balancer whose address is undeclared",
+        start: { ...START, plain: true, cp: "c1 c2 c3", balancer: "nlb" },
+        async play(scene) {
+            const { preview, restarted } = await deploy(scene, { cp: "c1 c2=c4 c3" });
+            assert.doesNotMatch(preview, /w\d: .*k0s restarts/);
+            assert.deepEqual([scene.erased, restarted.includes("w1")], [["c2"], false]);
+        },
+    },
+    {
         title: "two replacements of a controller in a row each announce the restart of the worker that uses it",
         start: { ...START, balancer: "none" },
         async play(scene) {
