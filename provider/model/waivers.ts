@@ -35,6 +35,18 @@ export function permitRemovalAdvice(purpose: string, hosts: readonly string[], .
     return offer(purpose, [removeUnreachableCommand(hosts), ...flags].join(" "), REMOVE_UNREACHABLE_COST);
 }
 
+/** `machine` names it, as in "a controller's machine". A program that creates its machines has no address to edit. */
+export function replaceDeadMachineAdvice(machine: string, hosts: readonly string[]): string {
+    return formatMessage({
+        what: `If ${machine} is gone for good, replace it:`,
+        evidence: [
+            "- If the program creates the machine, add `--replace URN` to the command below. `pulumi stack --show-urns` lists URNs: take the instance's, not the node's.",
+            "- Otherwise give its resource the address of a new machine, or delete it from the program.",
+        ],
+        advice: permitRemovalAdvice("Then", hosts),
+    });
+}
+
 export function confirmNewMachinesAdvice(hosts: readonly string[], ...flags: readonly string[]): string {
     return permitRemovalAdvice(`If you reinstalled or replaced ${shortList(hosts)}`, hosts, "--refresh", ...flags);
 }

@@ -10,7 +10,7 @@ import { adviceText } from "../../basics/errors";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
-import { permitRemovalAdvice } from "../../model/waivers";
+import { replaceDeadMachineAdvice } from "../../model/waivers";
 import { findGhostReason } from "../../model/membership/ghost";
 import { isNodeOfMember } from "../../model/membership/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
@@ -142,13 +142,7 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
 
 function deadControllerAdvice({ members }: ClusterFacts): string {
     const hosts = members.filter(({ health }) => health !== "healthy").flatMap(({ peerHosts }) => peerHosts);
-    return (
-        `${REMOVE_BEFORE_JOIN_ADVICE}\n` +
-        permitRemovalAdvice(
-            "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the program. After that",
-            hosts,
-        )
-    );
+    return `${REMOVE_BEFORE_JOIN_ADVICE}\n${replaceDeadMachineAdvice("a controller's machine", hosts)}`;
 }
 
 /** Formats a member's name, address and ID: `c3 at 10.0.0.3 (8e9e05c52164694d)`. */

@@ -5,7 +5,7 @@ import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
 import { summarizeDrift } from "../../model/drift-sentences";
 import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
-import { confirmNewMachinesAdvice, permitRemovalAdvice } from "../../model/waivers";
+import { confirmNewMachinesAdvice, replaceDeadMachineAdvice } from "../../model/waivers";
 import { statusOf } from "../dead-nodes/dead-nodes";
 import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -24,13 +24,7 @@ export function unreachableDrift({
 }
 
 export function unreachableHostAdvice(host: string): string {
-    return (
-        "Run again once SSH works.\n" +
-        permitRemovalAdvice(
-            "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program. After that",
-            [host],
-        )
-    );
+    return `Run again once SSH works.\n${replaceDeadMachineAdvice("this node's machine", [host])}`;
 }
 
 export function refuseRepair(

@@ -6,6 +6,7 @@ import { THE_END } from "../e2e/ends";
 import { asProgram, guideProgram } from "../e2e/guide-program";
 import { Cloud, Machine } from "../../world/support/machines";
 import type { EndToEndScene } from "../../world/support/engine-scene";
+import { asAdvised } from "../e2e/outage";
 import { describeEngine, watchVoters, writesIn } from "../e2e/scene";
 
 describeEngine(
@@ -42,18 +43,23 @@ describeEngine(
             );
         });
 
-        it("replaces the dead instance of its first host in one up @long", async () => {
+        it("replaces the dead instance of its first host in one up, as the error advises @long", async () => {
             const scene = await start([], { flapNewNodes: false });
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
-            const args = { hosts: ["a", "b", "c"], onUnreachable: "remove-from-cluster" } as const;
+            const args = { hosts: ["a", "b", "c"] };
             await engine.up(controlPlane(scene, cloud, "old", { hosts: ["a"] }));
-            await engine.up(controlPlane(scene, cloud, "old", { hosts: args.hosts }));
+            const program = controlPlane(scene, cloud, "old", args);
+            await engine.up(program);
             sim.getHost("c1").powerOff();
             await sim.runFor(300);
             const voters = watchVoters(scene);
             const instance = await engine.urnOf("c-a");
-            await engine.up(controlPlane(scene, cloud, "old", args), { replace: [instance] });
+            const error = await engine.up(program, { refresh: true }).then(() => "", String);
+            assert.match(error, /If the program creates the machine, add `--replace URN`/);
+            await asAdvised(error, async () => {
+                await engine.up(program, { replace: [instance] });
+            });
             assert.deepEqual(voters, [2, 3]);
             assert.deepEqual(
                 cloud.ended.map(({ name }) => name),
