@@ -9,7 +9,7 @@ import { verdictOf } from "../decide/plans/plan-common";
 import { classifyHostScenario } from "../decide/identity/scenario";
 import type { Scenario } from "../decide/tables/matrix-steps";
 import type { Verdict } from "../decide/tables/verdicts";
-import { certificateAndEtcdWarnings } from "../decide/health/warnings";
+import { certificateAndEtcdDrift, certificateAndEtcdWarnings } from "../decide/health/warnings";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
 import { nodeKindOf, type Role } from "../model/inputs";
@@ -109,7 +109,9 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
     const { facts, existingNodePlans } = result;
     const { host, nodeName } = facts;
     const { drift: repairable = [], reported = [] } = existingNodePlans?.repair ?? {};
-    const drift = [...repairable.map(describeDrift), ...reported.map(describeDrift).map(reportedSentence)];
+    const outageDrift = existingNodePlans ? certificateAndEtcdDrift(identity.role, host, facts.cluster) : [];
+    const unrepaired = [...reported, ...outageDrift].map(describeDrift).map(reportedSentence);
+    const drift = [...repairable.map(describeDrift), ...unrepaired];
     const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
     // `pulumi up` would update a node that a resource owns, and create a resource for any other host.

@@ -73,6 +73,9 @@ export const WORDINGS: Readonly<Record<Exclude<DriftKind, "other">, Wordings>> =
     ],
     "api-unreachable": ["the API server of {subject} is not ready, or its port is closed to another controller"],
     "api-unready": ["on {subject}, /readyz is not ok: the API server fails {checks}"],
+    certificate: ["the {subject}'s certificate is valid only until {date}"],
+    "etcd-full": ["etcd has a NOSPACE alarm, and rejects all writes"],
+    "etcd-nearly-full": ["etcd's database has reached 95% of its quota"],
     "unstored-join": [
         "the cluster has the {role} {subject} ({host}), whose join as {resource} was interrupted before Pulumi stored it",
     ],

@@ -74,6 +74,8 @@ type ClusterFinding =
     | Finding<"upgrade-abandoned", "newest">
     | Finding<"api-unreachable" | "unchecked-join" | "undeleted">
     | Finding<"api-unready", "checks">
+    | Finding<"certificate", "date">
+    | { readonly kind: "etcd-full" | "etcd-nearly-full" }
     | Finding<"unstored-join", "role" | "host" | "resource">;
 
 /**
@@ -131,9 +133,19 @@ export function isOperationDrift({ kind }: Drift): boolean {
     return kind === "upgrade-pending" || FIXED_DRIFT_KINDS.some((fixed) => fixed === kind);
 }
 
+const CLUSTER_DRIFT_KINDS: readonly DriftKind[] = [
+    "ghost",
+    "foreign-ghost",
+    "cluster-field",
+    "upgrade-abandoned",
+    "version-unapplied",
+    "etcd-full",
+    "etcd-nearly-full",
+];
+
 /** True for drift that every controller has. */
 export function isClusterDrift({ kind }: Drift): boolean {
-    return ["ghost", "foreign-ghost", "cluster-field", "upgrade-abandoned", "version-unapplied"].includes(kind);
+    return CLUSTER_DRIFT_KINDS.includes(kind);
 }
 
 export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {

@@ -8,7 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseHostKey } from "../adapters/ssh/host-key";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { intersectAddresses } from "../model/addresses";
-import type { Drift } from "../model/drift";
+import { type Drift, includesDrift } from "../model/drift";
+import { etcdQuotaOf } from "../model/settings/etcd-quota";
+import type { ClusterFacts } from "../model/cluster";
+import { certificateAndEtcdDrift } from "../decide/health/warnings";
 import { findStartProblems } from "../decide/host/next-start";
 import { findHostMember } from "../decide/etcd/host-member";
 import { isFailure, reasonOf, TimeoutError } from "../basics/errors";
@@ -60,8 +63,8 @@ export async function readReadyOutputs(
     for (let useOtherHelper = false; ; useOtherHelper = !useOtherHelper) {
         try {
             return await (useOtherHelper
-                ? readOutputsViaOtherHelper(operation, run, deadline)
-                : readOutputsVia(operation, operation.cluster, deadline));
+                ? readOutputsViaOtherHelper(operation, run, deadline, reported)
+                : readOutputsVia(operation, operation.cluster, deadline, reported));
         } catch (error) {
             if (!isFailure(error)) throw error;
             log.line(`${STAGE}: ${reasonOf(error)}`);
@@ -76,10 +79,11 @@ async function readOutputsViaOtherHelper(
     operation: HostOperation,
     run: Run,
     deadline: Deadline,
+    stored?: readonly Drift[],
 ): Promise<ObservedOutputs> {
     const cluster = await connectViaOtherHelper({ inputs: operation.inputs, run }, operation.cluster);
     try {
-        return await readOutputsVia(operation, cluster, deadline);
+        return await readOutputsVia(operation, cluster, deadline, stored);
     } finally {
         cluster.close();
     }
@@ -89,6 +93,7 @@ async function readOutputsVia(
     operation: HostOperation,
     cluster: ClusterConnection,
     deadline: Deadline,
+    stored: readonly Drift[] = [],
 ): Promise<ObservedOutputs> {
     const { target, inputs, peerAddress, nodeName, kind } = operation;
     const attemptDeadline = deadline.within(ATTEMPT_SECONDS * 1000);
@@ -106,7 +111,13 @@ async function readOutputsVia(
     const member = clusterFacts && findHostMember(hostFacts, clusterFacts, peerAddress);
     const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
     const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], hostFacts.addresses);
-    const reported = findStartProblems(hostFacts, [], inputs.installFlags).map(({ drift }) => drift);
+    const outageDrift =
+        clusterFacts && certificateAndEtcdDrift(inputs.role, hostFacts, withOwnQuota(clusterFacts, inputs));
+    const reported = [
+        ...findStartProblems(hostFacts, [], inputs.installFlags).map(({ drift }) => drift),
+        // Only a refresh, which also prints the advice, adds this drift.
+        ...(outageDrift ?? []).filter((entry) => includesDrift(stored, entry)),
+    ];
     return {
         ...identityOutputs(operation),
         ...(reported.length > 0 && { reported }),
@@ -118,6 +129,12 @@ async function readOutputsVia(
         k0sVersion: hostFacts.status.state === "responding" ? hostFacts.status.version : hostFacts.binary?.version,
         apiServer: kind === "worker" ? hostFacts.apiServer : undefined,
     };
+}
+
+/** The facts have the helper's quota, which a rollout may raise only after this controller's. */
+function withOwnQuota(cluster: ClusterFacts, { k0sConfig, environment }: NodeInputs): ClusterFacts {
+    const { size = 0, quota = 0 } = cluster.etcdSpace ?? {};
+    return { ...cluster, etcdSpace: { size, quota: Math.max(quota, etcdQuotaOf(k0sConfig, environment)) } };
 }
 
 /** Builds the outputs from what the operation has already read, without contacting the host or the cluster. */

@@ -19,24 +19,25 @@ describe("refresh and inspect", () => {
     let world: TestCluster;
     afterEach(() => world.close());
 
-    it("warn of expiring certificates and a full etcd, without drift or a restart", async () => {
+    it("report expiring certificates and a full etcd as drift, and restart nothing", async () => {
         world = await TestCluster.start([]);
         const { sim } = world;
         const c1 = await world.create("c1");
-        const notAfter = new Date(Date.now() + 86_400_000);
-        const { cert } = await (await TestCa.create()).issue("CN=kubernetes", [], { notAfter });
+        const validity = { notBefore: new Date(0), notAfter: new Date(Date.now() + 86_400_000) };
+        const { cert } = await (await TestCa.create()).issue("CN=kubernetes", [], validity);
         sim.getHost("c1").files.write("/var/lib/k0s/pki/server.crt", cert, 0o640);
         sim.cluster.etcd.alarms = sim.cluster.etcd.members.map(({ id }) => ({ memberId: id, alarm: "NOSPACE" }));
         const both = /certificates expire on [^]*NOSPACE alarm/;
 
         const log = await captureLog(async () => (c1.outs = await world.refresh("c1", c1)));
         assert.match(log.join("\n"), both);
-        assert.deepEqual([c1.outs["status"], c1.outs["drift"], sim.events.filter(isRestart)], ["ready", [], []]);
+        assert.deepEqual([c1.outs["status"], sim.events.filter(isRestart)], ["degraded", []]);
+        assert.match(String(c1.outs["drift"]), /^not repaired by up: .*certificate.*not repaired by up: .*NOSPACE/);
 
         const inputs = inputsFromOutputs(c1.outs);
         const result = await dryRun(new Run(), inputs, c1.outs);
-        const { state, warnings = [] } = buildHostReport({ ...inputs, name: "c1" }, result);
-        assert.equal(state, "as-described");
+        const { state, drift, warnings = [] } = buildHostReport({ ...inputs, name: "c1" }, result);
+        assert.deepEqual([state, drift], ["drift", c1.outs["drift"]]);
         assert.match(warnings.join("\n"), both);
     });
 

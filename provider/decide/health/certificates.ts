@@ -1,8 +1,9 @@
-/** Warnings about a controller's certificates. */
+/** Warnings and drift about a controller's certificates. */
 import { formatMessage } from "../../basics/message";
 import { RENEW_CERTIFICATES_ADVICE } from "../../basics/certificate-dates";
 import { documentPath } from "../../basics/docs-path";
 import type { CertificateFacts, ControllerCertificates } from "../../model/machine/certificates";
+import type { Drift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/versions/k0s-version";
 
@@ -40,6 +41,17 @@ export function certificateWarnings({ certificates, binary }: HostWithCertificat
         ...caWarnings("Kubernetes", ca, now),
         ...caWarnings("etcd", etcdCa, now),
     ];
+}
+
+/** The certificates with under a week left. A short-lived one is normal until the last tenth of its lifetime. */
+export function certificateDrift({ certificates }: HostWithCertificates, now: number): Drift[] {
+    const { server, ca, etcdCa } = certificates ?? {};
+    return Object.entries({ "API server": server, "Kubernetes CA": ca, "etcd CA": etcdCa }).flatMap(
+        ([subject, cert]) =>
+            cert !== undefined && cert.expiresAt - now < Math.min(7 * DAY_MS, (cert.expiresAt - cert.issuedAt) / 10)
+                ? { kind: "certificate", subject, date: formatExpiryDate(cert) }
+                : [],
+    );
 }
 
 function caWarnings(name: string, ca: CertificateFacts | undefined, now: number): string[] {

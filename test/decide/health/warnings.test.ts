@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { unrenewedWarning } from "../../../provider/decide/health/certificates";
-import { certificateAndEtcdWarnings } from "../../../provider/decide/health/warnings";
+import { certificateAndEtcdDrift, certificateAndEtcdWarnings } from "../../../provider/decide/health/warnings";
 import type { CertificateFacts, ControllerCertificates } from "../../../provider/model/machine/certificates";
 
 describe("warnings about a node", () => {
@@ -49,6 +49,27 @@ describe("warnings about a node", () => {
             certificateAndEtcdWarnings({}, { alarms, etcdSpace: { size, quota: 1000 }, now });
         assert.deepEqual([at(799).length, at(800).length], [0, 1]);
         assert.match(at(1001, ["NOSPACE on 1"]).join("\n"), /^etcd has exceeded.*\nDefragment it.*$/);
+    });
+
+    it("become drift once a certificate has under a week and under a tenth of its lifetime left", () => {
+        const isDrift = (name: keyof ControllerCertificates, days: number, lifetime: number): boolean => {
+            const certificate = { ...lasting(days), issuedAt: now + (days - lifetime) * 86_400_000 };
+            const certificates = { server: lasting(365), [name]: certificate };
+            return certificateAndEtcdDrift("controller", { certificates }, { alarms: [], now }).length > 0;
+        };
+        for (const name of ["server", "ca", "etcdCa"] as const) {
+            assert.deepEqual(
+                [isDrift(name, 7, 365), isDrift(name, 6.9, 365), isDrift(name, -1, 365)],
+                [false, true, true],
+            );
+            assert.deepEqual([isDrift(name, 3, 30), isDrift(name, 2.9, 30)], [false, true]);
+        }
+    });
+
+    it("become drift of a controller at 95% of etcd's quota", () => {
+        const at = (size: number, role: "controller" | "worker" = "controller"): number =>
+            certificateAndEtcdDrift(role, {}, { alarms: [], etcdSpace: { size, quota: 1000 }, now }).length;
+        assert.deepEqual([at(949), at(950), at(950, "worker")], [0, 1, 0]);
     });
 
     it("report a full etcd once, also for an unreachable host", () => {

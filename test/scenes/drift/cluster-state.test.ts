@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { MkeWorkerPool } from "pulumi-mke";
 import type { UpOptions } from "../../world/engine/command";
 import { advisedOverride, describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { isCordon } from "../../world/engine/events";
+import { isCordon, serviceActionOf } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
+import { storedDrift } from "../../world/engine/settings";
+import { TestCa } from "../../world/support/pki";
 import type { SimHost } from "../../world/sim/model/host";
 
 const START: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, balancer: "nlb" };
@@ -172,6 +174,20 @@ describeScenes("the drift job", __filename, [
         },
     },
     {
+        title: "repeats how to replace a dead machine if a run has only the permission to remove it",
+        start: START,
+        async play(scene) {
+            scene.sim.getHost("c2").powerOff();
+            await scene.wait(600);
+            const advice = /If the program creates the machine, add `--replace URN`/;
+            const error = await scene.tryUp({}, { refresh: true });
+            assert.match(error, advice);
+            await scene.up({}, advisedOverride(error));
+            assert.match(scene.warnings, advice);
+            assert.match(await scene.preview({ cp: "c1 c2 c3 c4" }), advice);
+        },
+    },
+    {
         title: "tells a blocked SSH port from a dead controller, and passes once the port is open",
         start: START,
         async play(scene) {
@@ -216,6 +232,64 @@ describeScenes("the drift job", __filename, [
             assert.equal(await scene.refresh(JOB), `${FAILED}c3`);
             hosts[1]?.powerOn();
             await scene.wait();
+            await assertJobPasses(scene);
+        },
+    },
+    {
+        title: "fails a day before a controller's certificates expire, until the advised restart has renewed them",
+        start: START,
+        async play(scene) {
+            const validity = { notBefore: new Date(0), notAfter: new Date(Date.now() + 86_400_000) };
+            const { cert } = await (await TestCa.create()).issue("CN=kubernetes", [], validity);
+            const c2 = scene.sim.getHost("c2");
+            const path = "/var/lib/k0s/pki/server.crt";
+            const renewed = c2.files.read(path) ?? assert.fail();
+            c2.files.write(path, cert, 0o640);
+            assert.equal(await scene.refresh(JOB), `${FAILED}c2`);
+            printedOnce(scene, /c2: warning: not repaired by up: the API server's certificate is valid only until/);
+
+            await scene.up({}, { refresh: true });
+            await scene.up({ plane: { labels: { team: "a" } } });
+            assert.match(storedDrift(scene).join(), /^c2: .*certificate is valid only until/);
+            scene.once(
+                (event) => event.host === "c2" && serviceActionOf(event) !== "",
+                () => c2.files.write(path, renewed, 0o640),
+            );
+            await scene.up({ plane: { restartTriggers: ["renew"] } });
+            assert.deepEqual(storedDrift(scene), []);
+            await assertJobPasses(scene);
+        },
+    },
+    {
+        title: "fails at 95% of etcd's quota, which blocks no replacement, until the quota is raised as advised",
+        start: START,
+        async play(scene) {
+            scene.sim.cluster.etcd.dbSize = 1950 * 1024 ** 2;
+            assert.equal(await scene.refresh(JOB), `${FAILED}c1, c2, c3`);
+            printedOnce(scene, /warning: not repaired by up: etcd's database has reached 95% of its quota/);
+            printedOnce(scene, /raise `quota-backend-bytes` in `k0sConfig`/);
+
+            const edit = { cp: "c1 c2 c3=c4", pools: { pool: "w1 w2=w3" } };
+            await scene.up(edit, { refresh: true });
+            assert.deepEqual(scene.erased.toSorted(), ["c3", "w2"]);
+            assert.match(storedDrift(scene).join(), /^c1: .*95% of its quota/);
+            const k0sConfig = { spec: { storage: { etcd: { extraArgs: { "quota-backend-bytes": "4294967296" } } } } };
+            await scene.up({ ...edit, plane: { k0sConfig } });
+            assert.deepEqual(storedDrift(scene), []);
+            await assertJobPasses(scene);
+        },
+    },
+    {
+        title: "fails during a NOSPACE alarm, which blocks no run without changes, and passes once it is cleared",
+        start: START,
+        async play(scene) {
+            const { etcd } = scene.sim.cluster;
+            etcd.alarms = etcd.members.map(({ id }) => ({ memberId: id, alarm: "NOSPACE" }));
+            assert.equal(await scene.refresh(JOB), `${FAILED}c1, c2, c3`);
+            printedOnce(scene, /warning: not repaired by up: etcd has a NOSPACE alarm/);
+            printedOnce(scene, /pulumi-mke defrag/);
+            await scene.up({}, { refresh: true });
+            etcd.alarms = [];
             await assertJobPasses(scene);
         },
     },
