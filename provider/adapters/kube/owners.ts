@@ -1,10 +1,18 @@
 /** Reads the owner of a pod, whatever its kind. API discovery supplies the path of a custom resource. */
 import { recover } from "../../basics/errors";
-import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from "../../model/drains/workloads";
+import {
+    isBuiltIn,
+    type OwnerObject,
+    type ReplicaFailure,
+    type WorkloadOwner,
+    workloadName,
+} from "../../model/drains/workloads";
 import { parseSelectorRequirements } from "./budgets";
 import { type Collection, collectionsOf } from "./collection";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
+import { findCondition } from "./parse";
+import { parseQuantity } from "./placement";
 import type { KubeRequester, Parse } from "./requester";
 
 /** After this many single reads of one kind in one namespace, `controllerOf` lists the rest. */
@@ -91,6 +99,7 @@ export class OwnerClient {
             podLabels: spec.object("template").object("metadata").stringMap("labels"),
             owner: parseControllingOwner(object.object("metadata")),
             isOrdered: owner.kind === "StatefulSet" && spec.string("podManagementPolicy") !== "Parallel",
+            ...(owner.kind === "ReplicaSet" && { replicaFailure: parseReplicaFailure(spec, object.object("status")) }),
         };
     }
 
@@ -134,6 +143,22 @@ export class OwnerClient {
     private read(path: string): Promise<JsonReader | undefined> {
         return this.requester.findRaw(path, (json) => JsonReader.of(json));
     }
+}
+
+function parseReplicaFailure(spec: JsonReader, status: JsonReader): ReplicaFailure | undefined {
+    const condition = findCondition(status, "ReplicaFailure");
+    const lacksPods = (status.integer("replicas") ?? 0) < (spec.integer("replicas") ?? 1);
+    if (condition?.string("status") !== "True" || !lacksPods) return undefined;
+    const message = condition.string("message") ?? "";
+    // As in `used: cpu=3,pods=4, limited: cpu=2,pods=4`. A quota that was lowered below its use admits no replacement.
+    const [used = [], limits = []] = ["used", "limited"].map((field) =>
+        new RegExp(`, ${field}: (\\S+)`)
+            .exec(message)?.[1]
+            ?.match(/(?<==)[^,]+/g)
+            ?.map(parseQuantity),
+    );
+    const isOverdrawn = used.some((amount, index) => amount > (limits[index] ?? Infinity));
+    return { message, isFreedByEviction: message.includes("exceeded quota") && !isOverdrawn };
 }
 
 /** A conversion webhook or an aggregated API server may be down, for example because the drain has evicted it. */

@@ -46,6 +46,15 @@ export interface OwnerObject {
     readonly owner: WorkloadOwner | undefined;
     /** A StatefulSet that creates a pod only while all lower ordinals are Ready. */
     readonly isOrdered: boolean;
+    /** Present while a ReplicaSet has fewer pods than it wants, because it could not create one. */
+    readonly replicaFailure?: ReplicaFailure | undefined;
+}
+
+export interface ReplicaFailure {
+    /** Not redacted. */
+    readonly message: string;
+    /** The cause is a quota that has room for a new pod once an old one is gone. */
+    readonly isFreedByEviction: boolean;
 }
 
 /** The grace period of a terminating pod. Times are in milliseconds since 1970. */
@@ -177,7 +186,9 @@ export interface ObservedWorkload extends RecordedWorkload {
     /** A running or Pending pod of a Job that is named after the workload, such as one that clones a replica. */
     readonly jobPod?: WorkloadPod | undefined;
     /** Why the dry run of its next pod failed, before a removal's drain that would evict all Ready pods. Not redacted. */
-    readonly createFailure?: string;
+    readonly createFailure?: string | undefined;
+    /** Of the ReplicaSet of its Ready pods. Read only before such a drain. */
+    readonly replicaFailure?: ReplicaFailure | undefined;
 }
 
 /**

@@ -3,31 +3,36 @@ import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { API_ERROR, reasonOf, recover } from "../../basics/errors";
 import { readyPods } from "../../decide/workloads/recovery";
-import type { ObservedWorkload } from "../../model/drains/workloads";
+import type { ObservedWorkload, ReplicaFailure, WorkloadPod } from "../../model/drains/workloads";
 import { STAGE, type Subject } from "./refuse-losses";
 
 /**
- * Adds `createFailure` to the workloads that have all their Ready pods on this Node. A ReplicaSet reports `FailedCreate`
- * only after the eviction, so its next pod is created as a dry run. That calls admission webhooks, which a preview must not.
+ * Adds `replicaFailure` and `createFailure` to the workloads that have all their Ready pods on this Node. A ReplicaSet that
+ * lacks no pod reports a failure only after the eviction, so its next pod is created as a dry run. That calls admission
+ * webhooks, which a preview must not.
  */
 export async function withCreateFailures(
     { cluster: { kube }, inputs, nodeName, isDryRun = false }: Subject,
     workloads: readonly ObservedWorkload[] = [],
 ): Promise<readonly ObservedWorkload[]> {
-    if (isDryRun) return workloads;
     const deadline = Deadline.afterSeconds(inputs.timeouts.api);
-    const findFailure = async (workload: ObservedWorkload): Promise<string | undefined> => {
-        const ready = readyPods(workload);
-        if (ready[0] === undefined || ready.some((pod) => pod.nodeName !== nodeName)) return undefined;
+    const tryNextPod = async (pod: WorkloadPod): Promise<string | undefined> => {
         throwIfCancelled(STAGE);
         if (deadline.expired) return "not tried within `timeouts.api`";
-        const admitted = kube.podStarts.dryRunNextPod(ready[0]).then(() => undefined);
+        const admitted = kube.podStarts.dryRunNextPod(pod).then(() => undefined);
         return recover(admitted, API_ERROR, (error) => responseOf(error)?.reason ?? reasonOf(error));
     };
+    // The Deployment's own condition may be that of a stuck rollout, which says nothing about the pods that work.
+    const readFailure = async ({ owner }: WorkloadPod): Promise<ReplicaFailure | undefined> =>
+        owner?.kind === "ReplicaSet" ? (await kube.workloads.findOwner(owner))?.replicaFailure : undefined;
+    const withFailures = async (workload: ObservedWorkload): Promise<ObservedWorkload> => {
+        const ready = readyPods(workload);
+        const [pod] = ready;
+        if (pod === undefined || ready.some((one) => one.nodeName !== nodeName)) return workload;
+        const replicaFailure = ready.length === workload.replicas ? undefined : await readFailure(pod);
+        return { ...workload, replicaFailure, createFailure: isDryRun ? undefined : await tryNextPod(pod) };
+    };
     const checked: ObservedWorkload[] = [];
-    for (const workload of workloads) {
-        const createFailure = await findFailure(workload);
-        checked.push(createFailure === undefined ? workload : { ...workload, createFailure });
-    }
+    for (const workload of workloads) checked.push(await withFailures(workload));
     return checked;
 }

@@ -41,6 +41,20 @@ function rejectPods(scene: Scene, code: number, message: string): void {
     };
 }
 
+/** Adds a Deployment that has lost one of its two pods, and cannot replace it. */
+async function addWithLastPod(scene: Scene, createError: string): Promise<App> {
+    const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });
+    web.createError = createError;
+    web.pods[1]?.terminate();
+    await scene.wait(20);
+    return web;
+}
+
+function quotaError(usedMemory: string): string {
+    const amounts = (memory: string, pods: number): string => `limits.memory=${memory},pods=${pods}`;
+    return `pods "web-1" is forbidden: exceeded quota: team, requested: ${amounts("1Gi", 1)}, used: ${amounts(usedMemory, 4)}, limited: ${amounts("2Gi", 4)}`;
+}
+
 describeScenes("the checks before an eviction", __filename, [
     {
         title: "keep a pod that fits only other departing Nodes, until a larger machine joins",
@@ -221,8 +235,54 @@ describeScenes("the checks before an eviction", __filename, [
             assert.deepEqual(scene.erased, ["w1"]);
         },
     },
+    ...Object.entries({
+        "a webhook": 'admission webhook "policy.example.com" denied the request: unsigned image',
+        "a quota that stays exceeded without that pod": quotaError("3Gi"),
+        "a quota that requires limits": 'pods "web-1" is forbidden: failed quota: team: must specify limits.cpu',
+    }).map(([cause, message]) => ({
+        title: `keep the last pod of a ReplicaSet while ${cause} rejects its new pods`,
+        start,
+        async play(scene: Scene) {
+            const web = await addWithLastPod(scene, message);
+            assert.equal(await scene.preview(REPLACE_W1), "");
+            assert.match(
+                scene.warnings,
+                /refused unless this changes first\s+Deployment default\/web .*ReplicaFailure/,
+            );
+            const error = await scene.tryUp(REPLACE_W1);
+            assert.ok(error.includes(`cannot create another (ReplicaFailure: ${message})`), error);
+            assert.match(error, /wait until the ReplicaSet has created the missing pod/);
+            assert.equal(hasEvicted(scene), false);
+            web.createError = undefined;
+            await scene.wait(20);
+            await scene.up(REPLACE_W1);
+            assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
+        },
+    })),
     {
-        title: "keep that pod on w2 although w1 is waived",
+        title: "only warn of a ReplicaFailure for a quota that the eviction frees",
+        start,
+        async play(scene) {
+            const web = await addWithLastPod(scene, quotaError("1536Mi"));
+            scene.once(isEviction, () => (web.createError = undefined));
+            await scene.up(REPLACE_W1);
+            assert.match(scene.warnings, /may be unable to create another \(ReplicaFailure: .*exceeded quota/);
+        },
+    },
+    {
+        title: "ignore the ReplicaFailure of a stuck rollout's new ReplicaSet",
+        start,
+        async play(scene) {
+            const web = await addWithLastPod(scene, "denied");
+            web.rollOut();
+            scene.once(isEviction, () => (web.createError = undefined));
+            await scene.up(REPLACE_W1);
+            assert.deepEqual(scene.erased, ["w1"]);
+            assert.doesNotMatch(scene.warnings, /ReplicaFailure/);
+        },
+    },
+    {
+        title: "keep a pod that cannot be recreated on w2 although w1 is waived",
         start,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1", "w2"] });

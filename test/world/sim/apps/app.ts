@@ -301,14 +301,15 @@ export class App {
             let replicaSet = cluster.store.get(RESOURCES.replicaSets, metadata.name, this.namespace);
             if (replicaSet === undefined) continue;
             const pods = this.podsOf(replicaSet);
-            if (replicaSet.spec?.["replicas"] !== pods.length) {
-                const spec = { ...replicaSet.spec, replicas: pods.length };
-                replicaSet = cluster.store.replace(RESOURCES.replicaSets, replicaSet, { ...replicaSet, spec });
-            }
             const isRejected =
                 this.createError !== undefined &&
                 metadata === this.replicaSets[0]?.metadata &&
                 pods.length < this.replicas;
+            const replicas = isRejected ? this.replicas : pods.length;
+            if (replicaSet.spec?.["replicas"] !== replicas) {
+                const spec = { ...replicaSet.spec, replicas };
+                replicaSet = cluster.store.replace(RESOURCES.replicaSets, replicaSet, { ...replicaSet, spec });
+            }
             const failure = {
                 type: "ReplicaFailure",
                 status: "True",

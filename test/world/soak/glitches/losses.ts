@@ -229,6 +229,18 @@ export const LOSS_SITUATIONS: Readonly<Record<string, Situation>> = {
         refusal: /violates PodSecurity/,
         evictsNothing: true,
     },
+    "replica-failure": {
+        loss: "replica-failure",
+        start: workers("w1 w2", BRIEF_DRAIN),
+        prepare({ apps }) {
+            const app = apps.add({ name: "app", on: ["w1"], readiness: "probe" });
+            app.createError = 'admission webhook "policy.example.com" denied the request';
+            app.scale(2);
+        },
+        edit: DROP_W1,
+        refusal: /ReplicaFailure: admission webhook/,
+        evictsNothing: true,
+    },
     "failed-pull": {
         start: workers("w1", BRIEF_DRAIN),
         prepare: failingOn("w3", { name: "app", on: ["w1"], readiness: "probe" }),
