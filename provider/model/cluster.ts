@@ -165,6 +165,8 @@ export interface NodeObject {
     /** What it offers to pods, by resource name. Absent until the kubelet has reported it. */
     readonly allocatable?: Readonly<Record<string, number>>;
     readonly unschedulable: boolean;
+    /** When Kubernetes added the cordon's taint, in milliseconds since 1970. Absent until it has. */
+    readonly cordonedAt?: number;
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */
     readonly machineId: string;

@@ -4,6 +4,7 @@ import { CommandError } from "../../basics/errors";
 import {
     DIRECTORY_CONTENTS,
     type DirectoryFacts,
+    NETWORK_FILE_SYSTEMS,
     type Usage,
     type VolumeDirectory,
 } from "../../model/drains/volume-moves";
@@ -16,10 +17,9 @@ export class HostVolumes extends VolumeCopier {
         return (await this.readFields({ path, claimUid: "" }, "", deadline)).get("type") ?? "";
     }
 
-    /** `hasFiles`: the path is or contains a regular file that is not empty. */
-    async searchForFiles(path: string, deadline: Deadline): Promise<{ fileSystem: string; hasFiles: boolean }> {
-        const fields = await this.readFields({ path, claimUid: "" }, "files", deadline);
-        return { fileSystem: fields.get("type") ?? "", hasFiles: !fields.has("no-files") };
+    /** True if the path is or contains a regular file that is neither empty nor on a network file system. */
+    async hasLocalFiles(path: string, deadline: Deadline): Promise<boolean> {
+        return !(await this.readFields({ path, claimUid: "" }, "files", deadline)).has("no-files");
     }
 
     async describe(directory: VolumeDirectory, deadline: Deadline): Promise<DirectoryFacts> {
@@ -64,7 +64,7 @@ export class HostVolumes extends VolumeCopier {
         measure: string,
         deadline: Deadline,
     ): Promise<Map<string, string>> {
-        const values = { ...variablesOf(directory), MEASURE: measure };
+        const values = { ...variablesOf(directory), MEASURE: measure, NETWORK_TYPES: NETWORK_FILE_SYSTEMS.join(" ") };
         const output = await this.run("volume-describe", values, `checking ${directory.path}`, deadline);
         const lines = output.toString().split("\n");
         return new Map(lines.map((line) => line.split(" ")).map(([key = "", ...words]) => [key, words.join(" ")]));

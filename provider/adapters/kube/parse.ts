@@ -25,6 +25,7 @@ export const parseNode: Parse<NodeObject> = (json) => {
     const node = JsonReader.of(json);
     const [metadata, spec, status] = [node.object("metadata"), node.object("spec"), node.object("status")];
     const ready = findCondition(status, "Ready");
+    const cordon = spec.list("taints").find((taint) => taint.string("key") === CORDON_TAINT.key);
     return withoutInheritedOwner({
         ...parseNameAndUid(metadata),
         ready: ready?.string("status") === "True",
@@ -42,6 +43,7 @@ export const parseNode: Parse<NodeObject> = (json) => {
         ...(status.has("allocatable") && { allocatable: parseResources(status, "allocatable") }),
         ...omitUndefined({
             createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || undefined,
+            cordonedAt: Date.parse(cordon?.time("timeAdded") ?? "") || undefined,
             bootId: status.object("nodeInfo").string("bootID") || undefined,
             notReadyReason: notReadyReasonOf(ready),
             volumesAttached: undefinedIfEmpty(

@@ -35,11 +35,16 @@ export function selectsPod(
     return namespace === pod.namespace && selector !== undefined && matchesSelector(pod.labels ?? {}, selector);
 }
 
+/** True for the pod of a batch job or a CI runner. */
+export function isKnownToFinish({ owner, restartPolicy }: WorkloadPod): boolean {
+    return restartPolicy !== "Always" && FINISHING_OWNER_KIND.test(owner?.kind ?? "");
+}
+
 /** True if the pod must be Ready again after its eviction: it serves, has an owner, and is not known to finish. */
 export function shouldAwaitReplacement(pod: WorkloadPod, budgets: readonly DisruptionBudget[] = []): boolean {
-    const { state, owner, restartPolicy, hasReadinessCheck } = pod;
+    const { state, owner, hasReadinessCheck } = pod;
     if (state !== "ready" || owner === undefined || owner.kind === "Job") return false;
-    if (restartPolicy === "Always" || hasReadinessCheck || !FINISHING_OWNER_KIND.test(owner.kind)) return true;
+    if (hasReadinessCheck || !isKnownToFinish(pod)) return true;
     return budgets.some((budget) => selectsPod(budget, pod));
 }
 

@@ -1,4 +1,5 @@
 /** Data that is on a host although no claim is bound to it: a pod's plain `hostPath`, or a released volume. */
+import type { NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import {
     isBuiltIn,
@@ -8,9 +9,13 @@ import {
     workloadName,
     type WorkloadPod,
 } from "../../model/drains/workloads";
+import { isKnownToFinish } from "./baseline";
+import { isStandIn } from "./deleted-node";
+import { selectsOnly } from "./placement";
 import type { Loss } from "./protection";
+import { readyPods } from "./recovery";
 import { type RuleSettings, treatmentOf } from "./rules";
-import { claimsOf, isWithin, type StrandedVolume } from "./volumes";
+import { claimsOf, isWithin, matchesNodeAffinity, type StrandedVolume } from "./volumes";
 
 /** A pod that mounts one of these inspects the host. An application may still have its own directory below. */
 const SYSTEM_PARENTS = ["/", "/usr", "/usr/local", "/var", "/var/lib"];
@@ -23,6 +28,8 @@ const SYSTEM_TREES = [
     /^\/var\/lib\/rook\/[^/]+\/(crash|log)\//,
 ];
 const K0S_DIRECTORIES = ["bin", "containerd", "etcd", "images", "kubelet", "manifests", "pki"];
+/** Kubernetes records a cordon or an outage with a delay, during which a pod may already have been replaced. */
+const RECORDING_DELAY_MS = 60_000;
 
 /** `path` must be normalised. */
 export function isSystemPath(
@@ -37,10 +44,24 @@ export function isSystemPath(
     );
 }
 
-export interface HostPathData {
+/** True if the pod may replace one that has left the Node since its cordon, outage or deletion. */
+export function mayHaveMovedFrom(node: NodeObject, pod: WorkloadPod): boolean {
+    if (isStandIn(node)) return true;
+    const { ready, readySince, unschedulable, cordonedAt = 0 } = node;
+    const since = Math.min(ready ? Infinity : readySince, unschedulable ? cordonedAt : Infinity);
+    const ranElsewhere = pod.nodeName !== undefined && pod.createdAt > 0 && pod.createdAt < since - RECORDING_DELAY_MS;
+    return !ranElsewhere && matchesNodeAffinity(node, pod);
+}
+
+export interface HostPathUse {
     readonly path: string;
     readonly pod: WorkloadPod;
     readonly workload: ObservedWorkload | undefined;
+    /** The pods in the namespace of an operator's own pod. Empty for any other pod. */
+    readonly neighbours: readonly WorkloadPod[];
+}
+
+export interface HostPathData extends HostPathUse {
     /** False if the host could not be asked whether the path has files. */
     readonly isConfirmed: boolean;
     /** `hooks.beforeRemove` has yet to run, and may have the workload's operator retire the pod. */
@@ -52,9 +73,30 @@ export interface HostData {
     readonly releasedVolumes: readonly PersistentVolume[];
 }
 
-/** Other owners, such as Longhorn's instance manager, usually keep replicas and guard them with a disruption budget. */
-export function protectsHostPaths(workload: ObservedWorkload | undefined): boolean {
-    return workload !== undefined && isBuiltIn(workload) && workload.kind !== "ReplicaSet";
+/** True for a pod that serves, and whose operator manages it without a Deployment or StatefulSet. */
+export function isOperatorsServer(pod: WorkloadPod, workload: ObservedWorkload | undefined): boolean {
+    return workload !== undefined && !isBuiltIn(workload) && pod.hasReadinessCheck && !isKnownToFinish(pod);
+}
+
+/** True if the files may be an application's only copy, as opposed to logs, a cache or a storage system's replica. */
+export function isProtected({ path, pod, workload, neighbours }: HostPathUse, nodeName: string): boolean {
+    if (isOperatorsServer(pod, workload)) return !neighbours.some((other) => isAgentFor(path, other));
+    if (workload === undefined || !isBuiltIn(workload) || workload.kind === "ReplicaSet") return false;
+    if (!isPortable(pod, workload, nodeName)) return true;
+    // A single pod that is Ready elsewhere is the replacement, which has started without the files.
+    const hasReplica = (workload.replicas ?? 0) > 1 && readyPods(workload).some((one) => one.nodeName !== nodeName);
+    return !hasReplica && pod.claims.every((claim) => pod.ephemeralClaims.includes(claim));
+}
+
+/** A directory that a DaemonSet writes to belongs to the node, as Longhorn's does. One that mounts `/` only inspects it. */
+function isAgentFor(path: string, { ownerKind, writableHostPaths = [] }: WorkloadPod): boolean {
+    return ownerKind === "DaemonSet" && writableHostPaths.some((parent) => parent !== "/" && isWithin(path, parent));
+}
+
+/** True for an operator's Deployment that is not pinned. Rook, for example, pins the daemons that need their host's files. */
+function isPortable({ placement }: WorkloadPod, workload: ObservedWorkload | undefined, nodeName: string): boolean {
+    const isOperated = workload?.kind === "Deployment" && workload.controller !== undefined;
+    return isOperated && !selectsOnly(placement.nodeTerms, nodeName);
 }
 
 interface Context {
@@ -77,9 +119,13 @@ function hostPathLoss(data: HostPathData, { nodeName, drain, volumes = [] }: Con
     const { path, pod, workload, isConfirmed, awaitsHook } = data;
     const users = [`pod ${qualifiedName(pod)}`, workload && workloadName(workload)].filter(Boolean).join(", ");
     const what = `hostPath ${path} (${users}) ${isConfirmed ? "has" : "may have"} files on Node ${nodeName}, which no drain moves`;
-    if (!protectsHostPaths(workload) || treatmentOf(drain, pod).volumes === "discard")
+    if (!isProtected(data, nodeName) || treatmentOf(drain, pod).volumes === "discard")
         return { kind: "abandoned-host-path", what };
     // A "discard" rule would delete the pod's local claims too.
     const hasLocalClaim = volumes.some(({ claim, isLocal }) => isLocal && claimsOf(pod).includes(claim));
-    return { kind: "host-path", what, subject: hasLocalClaim ? undefined : pod, isTransient: awaitsHook };
+    // A replica that is still starting, or Pending until the successor has joined, may end the loss.
+    const replicas = isPortable(pod, workload, nodeName) && (workload?.replicas ?? 0) > 1 ? workload?.pods : undefined;
+    const awaitedPods = replicas?.filter((one) => one.nodeName !== nodeName && one.state !== "ended") ?? [];
+    const isTransient = awaitsHook || awaitedPods.length > 0;
+    return { kind: "host-path", what, subject: hasLocalClaim ? undefined : pod, isTransient, awaitedPods };
 }

@@ -1,6 +1,7 @@
 /** Which persistent volumes depend on a Node. A volume counts until its data is provably elsewhere. */
 import type { NodeObject } from "../../model/cluster";
 import { matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
+import { NETWORK_FILE_SYSTEMS } from "../../model/drains/volume-moves";
 import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
 import { tolerates } from "../../model/checks/system-pods";
 import { keepsPodsOff } from "../host/taints";
@@ -9,9 +10,6 @@ import { keepsPodsOff } from "../host/taints";
 const SHARED_TOPOLOGY_KEY = /(zone|region|location|datacenter|rack)$/i;
 
 export const HOSTNAME_LABEL = "kubernetes.io/hostname";
-
-/** As `stat -f` names them. FUSE is missing, because it can be either. */
-const NETWORK_FILE_SYSTEMS = ["nfs", "cifs", "smb", "smb2", "ceph", "lustre", "gpfs", "fhgfs", "panfs"];
 
 export function isNetworkFileSystem(type: string): boolean {
     return NETWORK_FILE_SYSTEMS.includes(type);

@@ -11,6 +11,9 @@ export const PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by";
 /** sig-storage-local-static-provisioner appends its Node's name, and by default the Node's UID. */
 export const STATIC_PROVISIONER_PREFIX = "local-volume-provisioner-";
 
+/** As `stat -f` names them. FUSE is missing, because it can be either. */
+export const NETWORK_FILE_SYSTEMS = ["nfs", "cifs", "smb", "smb2", "ceph", "lustre", "gpfs", "fhgfs", "panfs"];
+
 export interface VolumeDirectory {
     readonly path: string;
     readonly claimUid: string;

@@ -3,16 +3,16 @@ import type { HostVolumes } from "../../adapters/host/host-volumes";
 import { Deadline } from "../../basics/deadline";
 import { MAY_PASS, recover } from "../../basics/errors";
 import { isStandIn, mayHaveBeenOn, pinnedTo } from "../../decide/workloads/deleted-node";
-import { type HostData, type HostPathData, isSystemPath, protectsHostPaths } from "../../decide/workloads/host-data";
-import { protectsWorkloads } from "../../decide/workloads/protection";
 import {
-    isLocalTo,
-    isNetworkFileSystem,
-    matchesNodeAffinity,
-    mayBeDeletedWithNode,
-    mayBeOn,
-    survivesReinstall,
-} from "../../decide/workloads/volumes";
+    type HostData,
+    type HostPathData,
+    isOperatorsServer,
+    isProtected,
+    isSystemPath,
+    mayHaveMovedFrom,
+} from "../../decide/workloads/host-data";
+import { protectsWorkloads } from "../../decide/workloads/protection";
+import { isLocalTo, mayBeDeletedWithNode, mayBeOn, survivesReinstall } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { type PersistentVolume, workloadName, type WorkloadPod } from "../../model/drains/workloads";
 import { hasHook } from "../hooks";
@@ -48,8 +48,7 @@ async function readHostPaths(
     const mayHaveLostPods = host !== undefined && (!node.ready || node.unschedulable);
     const pods = await (mayHaveLostPods ? workloads.allPods() : workloads.podsOn(node.name));
     const isHere = (pod: WorkloadPod): boolean => pod.nodeName === node.name;
-    const mayHaveRunHere = (pod: WorkloadPod): boolean => isStandIn(node) || matchesNodeAffinity(node, pod);
-    const users = [...pods.filter((pod) => !isHere(pod) && mayHaveRunHere(pod)), ...pods.filter(isHere)]
+    const users = [...pods.filter((pod) => !isHere(pod) && mayHaveMovedFrom(node, pod)), ...pods.filter(isHere)]
         .filter(({ ownerKind, mirror }) => ownerKind !== "DaemonSet" && !mirror)
         .flatMap((pod) => (pod.writableHostPaths ?? []).map((path) => ({ path, pod })))
         .filter(({ path }) => !isSystemPath(path, inputs));
@@ -62,9 +61,12 @@ async function readHostPaths(
         if (!hasDataByPath.has(path)) hasDataByPath.set(path, await hasData(host, path));
         if (hasDataByPath.get(path) === false) continue;
         const [workload] = await reader.observeWorkloadsOf([pod]);
-        const awaitsHook = workload?.controller !== undefined && checksHostPathsAfterHook(operation);
-        if (isHere(pod) || protectsHostPaths(workload))
-            found.push({ path, pod, workload, awaitsHook, isConfirmed: hasDataByPath.get(path) === true });
+        const isServer = isOperatorsServer(pod, workload);
+        const neighbours = isServer ? await workloads.podsInNamespace(pod.namespace, []) : [];
+        const use = { path, pod, workload, neighbours };
+        const awaitsHook = (isServer || workload?.controller !== undefined) && checksHostPathsAfterHook(operation);
+        if (isHere(pod) || isProtected(use, node.name))
+            found.push({ ...use, awaitsHook, isConfirmed: hasDataByPath.get(path) === true });
     }
     return found;
 }
@@ -121,7 +123,6 @@ export async function withData<Volume extends PersistentVolume>(
 /** Whether the host's own disks have a file at or below the path. Undefined if that cannot be checked. */
 async function hasData(host: HostVolumes | undefined, path: string): Promise<boolean | undefined> {
     if (host === undefined) return undefined;
-    const search = host.searchForFiles(path, Deadline.afterSeconds(DIRECTORY_SECONDS));
-    const result = await recover(search, [...MAY_PASS, "command-failed"], () => undefined);
-    return result && result.hasFiles && !isNetworkFileSystem(result.fileSystem);
+    const search = host.hasLocalFiles(path, Deadline.afterSeconds(DIRECTORY_SECONDS));
+    return recover(search, [...MAY_PASS, "command-failed"], () => undefined);
 }

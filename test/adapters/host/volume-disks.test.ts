@@ -8,13 +8,14 @@ import {
     findWrongDisk,
 } from "../../../provider/decide/workloads/target-disks";
 import type { DirectoryFacts } from "../../../provider/model/drains/volume-moves";
-import { requireNamespaces, runInNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, requireNamespaces, runInNamespace } from "../../world/support/namespace";
 import { soon } from "./over-sshd";
 
 const path = "/srv/my disk/v";
-/** `supervise NAME FLAG…` starts a process as k0s does. */
+/** `supervise NAME FLAG…` starts a process as k0s does. `share` mounts a ramfs, which stands for NFS. */
 const HELPERS = `
     mkdir -p /run/k0s /run/drop-ins /var/lib/k0s/containerd; rm -f /etc/fstab
+    share() { mkdir -p "$1"; mount -t ramfs ramfs "$1"; echo data >"$1/remote"; }
     disk() { mkdir -p "$1"; mount -t tmpfs -o "$2" tmpfs "$1"; }
     supervise() {
         sh -c 'echo $$ >/run/k0s/$0.pid; sleep 600; :' "$@" >/dev/null 2>&1 &
@@ -26,7 +27,8 @@ function hostAfter(prepare: string): HostVolumes {
     return new HostVolumes(
         "host",
         (name, values) => {
-            const { exitCode, stdout, stderr } = runInNamespace(name, values, `${HELPERS}\n${prepare}`, ":");
+            const variables = { ...values, NETWORK_TYPES: values["NETWORK_TYPES"]?.replace(/\bnfs\b/, "ramfs") ?? "" };
+            const { exitCode, stdout, stderr } = runInNamespace(name, variables, `${HELPERS}\n${prepare}`, ":");
             assert.deepEqual([exitCode, stderr], [0, ""]);
             return Promise.resolve(Buffer.from(stdout));
         },
@@ -42,19 +44,24 @@ async function allocate(source: string, target: string): Promise<Allocation> {
     return { path, source: await factsAfter(source), target: await factsAfter(target) };
 }
 
-describe("the search for files at a path", () => {
-    before(requireNamespaces);
+describeWithBothToolsets("the search for files at a path", () => {
     const CASES: [subject: string, prepare: string, hasFiles: boolean][] = [
         ["a missing path", ":", false],
         ["empty files, directories and pipes", "mkdir -p v/lost+found; touch v/lock; mkfifo v/pipe", false],
         ["a file on a disk below the path", "disk v/a size=1M; echo data >v/a/file", true],
         ["a symlink to a directory with a file", "mkdir real; echo data >real/file; ln -s real v", true],
         ["a path that is a file", "echo data >v", true],
+        ["a network mount", "share v", false],
+        ["a directory on a network mount", 'share .; cd "$PWD"; mkdir v; echo data >v/file', false],
+        ["network mounts below a symlinked path", "share 'real/a 1'; share 'real/[b]\\'; ln -s real v", false],
+        ["a file beside a network mount whose name is a pattern", "share 'v/a*'; echo data >v/ab", true],
+        ["a disk inside a network mount", "share v/a; disk v/a/b size=1M; echo data >v/a/b/file", true],
+        ["a disk that hides a network mount", "share v/a; disk v size=1M; mkdir v/a; echo data >v/a/file", true],
     ];
     for (const [subject, prepare, hasFiles] of CASES)
         it(`finds ${hasFiles ? "data" : "nothing"} in ${subject}`, async () => {
             const host = hostAfter(`disk "/srv/my disk" size=1M; (cd "/srv/my disk"; ${prepare})`);
-            assert.equal((await host.searchForFiles(path, soon())).hasFiles, hasFiles);
+            assert.equal(await host.hasLocalFiles(path, soon()), hasFiles);
         });
 });
 

@@ -1,5 +1,6 @@
 #!/bin/sh
-# in:  DIRECTORY, ID, MEASURE (empty to print only `type`; `files` to add only `no-files`, if there are none)
+# in:  DIRECTORY, ID, MEASURE (empty to print only `type`; `files` to add only `no-files`, if there are none),
+#      NETWORK_TYPES (the file systems on which files do not count, as `stat -f` names them)
 # out: lines of `<key> <value>`; see `DirectoryFacts` in model/drains/volume-moves.ts.
 
 existing=$DIRECTORY
@@ -7,9 +8,27 @@ while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
 printf 'type %s\n' "$(stat -f -c %T "$existing")"
 [ -n "$MEASURE" ] || exit 0
 
+# Prints a file with data. `find -xdev` would also skip local disks and Btrfs subvolumes.
+find_local_file() {
+    root=$(readlink -f "$DIRECTORY") || return
+    { printf '%s\n' "$root" && mounts_below "$root" | sed 's/\\040/ /g; s/\\134/\\/g'; } | {
+        set --
+        while IFS= read -r point; do
+            case " $NETWORK_TYPES " in
+            *" $(stat -f -c %T "$point" 2>/dev/null) "*)
+                set -- "$@" -path "$(printf '%s' "$point" | sed 's/[][*?\\]/\\&/g')" -prune -o
+                ;;
+            # A local disk may be mounted inside a network mount.
+            *) [ "$point" = "$root" ] || [ ! -e "$point" ] || set -- "$point" "$@" ;;
+            esac
+        done
+        find "$root" "$@" -type f -size +0 -print -quit
+    }
+}
+
 if [ "$MEASURE" = files ]; then
     # Sockets, empty lock files and empty directories hold no data. A search that fails proves nothing.
-    if [ ! -e "$DIRECTORY" ] || { file=$(find -H "$DIRECTORY" -type f -size +0 -print -quit) && [ -z "$file" ]; }; then
+    if [ ! -e "$DIRECTORY" ] || { file=$(find_local_file) && [ -z "$file" ]; }; then
         echo no-files
     fi
     exit 0

@@ -64,8 +64,10 @@ export interface AppOptions {
     readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
     /** The name of a pull secret, without which the registry refuses the image. */
     readonly pullSecret?: string;
-    /** The directory of a `hostPath` volume. Default: one in /var/lib with the application's name. */
+    /** The directory of a `hostPath` volume. Default: one in /var/lib with the application's name. With another `volume`, the pod mounts both. */
     readonly hostPath?: string;
+    /** Mounts the volumes read-only. */
+    readonly readOnly?: boolean;
     /** The keys of the taints that the pods tolerate. */
     readonly tolerates?: readonly string[];
     /** Allows at most one pod per Node. */
@@ -88,14 +90,19 @@ export interface AppOptions {
 
 export function podSpec(options: AppOptions, claimName: string): Record<string, unknown> {
     const { name, kind, cpu = 0, nodeSelector, tolerates = [], antiAffinity, spread, volume, readiness } = options;
+    const { hostPath, readOnly } = options;
     const labelSelector = { matchLabels: { app: name } };
+    const volumes = volume && [
+        { name: "data", ...volumeSource(options, claimName) },
+        ...(volume !== "hostPath" && hostPath !== undefined ? [{ name: "host", hostPath: { path: hostPath } }] : []),
+    ];
     const container = omitUndefined({
         name: "main",
         // Siblings such as `db-a` and `db-b` are replicas of one program.
         image: options.parent ? name.replace(/-\w\d?$/, "") : name,
         imagePullPolicy: options.imagePullPolicy,
         resources: { requests: { cpu: `${cpu * 1000}m` } },
-        volumeMounts: volume && [{ name: "data", mountPath: "/data" }],
+        volumeMounts: volumes?.map((one) => omitUndefined({ name: one.name, mountPath: `/${one.name}`, readOnly })),
         readinessProbe: readiness === "probe" ? { httpGet: { path: "/readyz", port: 8000 } } : undefined,
     });
     const tolerations = tolerates.map((key) => ({ key, operator: "Exists" }));
@@ -112,7 +119,7 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
         nodeSelector,
         runtimeClassName: options.runtimeClassName,
         imagePullSecrets: options.pullSecret === undefined ? undefined : [{ name: options.pullSecret }],
-        volumes: volume && [{ name: "data", ...volumeSource(options, claimName) }],
+        volumes,
         affinity: antiAffinity === true ? { podAntiAffinity: onePodPerNode } : undefined,
         topologySpreadConstraints: spread === undefined ? undefined : [spreadConstraint],
     });

@@ -10,6 +10,7 @@ import type { ClusterPki } from "../model/pki";
 import { type KubeObject, ObjectStore, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import type { SimWorld } from "../model/world";
 import type { ControllerDaemon } from "./controller";
+import { syncCordonTaint } from "./cordon-taint";
 import { SecretEncryption } from "./encryption";
 import { type Kubelet, lastRenewal, NODE_LEASES } from "./kubelet";
 import { K0sLeader } from "./leader";
@@ -189,7 +190,9 @@ export class SimCluster {
             if (change === "changed") signApproved(this, object);
         } else if (resource === RESOURCES.controlNodes) {
             events.add("object", `ControlNode ${name} ${change}`);
-        } else if (resource === RESOURCES.nodes && change === "deleted") {
+        } else if (resource === RESOURCES.nodes && change !== "deleted") {
+            syncCordonTaint(this.store, object, this.now());
+        } else if (resource === RESOURCES.nodes) {
             events.add("node", `${name} deleted`);
             this.store.delete(RESOURCES.leases, name, NODE_LEASES);
             // The pods of applications remain until the simulated pod garbage collector in ../apps deletes them.

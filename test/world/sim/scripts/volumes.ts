@@ -1,4 +1,5 @@
 /** Simulates the script that describes a volume's directory. */
+import { isWithin } from "../../../../provider/decide/workloads/volumes";
 import { parentOf } from "../model/file-system";
 import { filesBelow } from "./files";
 import type { ScriptHandlers } from "./handler";
@@ -10,10 +11,11 @@ const DISK_INODES = 12_800_000;
 export const VOLUME_SCRIPTS = {
     "volume-describe"(host, args) {
         const { path, content, archive } = new Directory(host, args);
-        const type = `type ${host.networkMounts.some((mount) => path.startsWith(mount)) ? "nfs" : "xfs"}`;
+        const isOnNetwork = (file: string): boolean => host.networkMounts.some((mount) => isWithin(file, mount));
+        const type = `type ${isOnNetwork(path) ? "nfs" : "xfs"}`;
         if (args.get("MEASURE") === "") return [type];
         if (args.get("MEASURE") === "files")
-            return filesBelow(host.files, path).some((file) => host.files.text(file) !== "")
+            return filesBelow(host.files, path).some((file) => !isOnNetwork(file) && host.files.text(file) !== "")
                 ? [type]
                 : [type, "no-files"];
         const usedKiB = content === "copy" || content === "data" ? Math.ceil(archive.length / 1024) : 0;
