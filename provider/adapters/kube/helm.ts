@@ -14,6 +14,8 @@ const API_VERSION = `${CHARTS.group}/${CHARTS.version}`;
 const PATH = `/apis/${API_VERSION}/namespaces/${NAMESPACE}/${CHARTS.plural}`;
 const NAME_PREFIX = "k0s-addon-chart-";
 const UNINSTALL_FINALIZER = "helm.k0sproject.io/uninstall-helm-release";
+/** Records that the release existed before its Chart object. Helm's history may not show that, because it is trimmed. */
+const OLDER_RELEASE_ANNOTATION = "pulumi-mke/older-release";
 /** With these annotations, k0s's next apply writes everything except the finalizer. */
 const UNAPPLIED = {
     "k0s.k0sproject.io/stack-checksum": "",
@@ -35,9 +37,9 @@ export class HelmClient implements KubeHelm {
     }
 
     createProtected(release: ReleaseId, clusterId: string): Promise<void> {
-        const { ownerReferences, annotations } = protectionOf(release, clusterId);
-        const name = NAME_PREFIX + release.name;
-        const metadata = { name, namespace: NAMESPACE, ownerReferences, annotations: { ...annotations, ...UNAPPLIED } };
+        const protection = protectionOf(release, clusterId);
+        const annotations = { ...protection.annotations, ...UNAPPLIED, [OLDER_RELEASE_ANNOTATION]: "true" };
+        const metadata = { name: NAME_PREFIX + release.name, namespace: NAMESPACE, ...protection, annotations };
         return this.requester.writeRaw("POST", PATH, { apiVersion: API_VERSION, kind: "Chart", metadata });
     }
 
@@ -99,6 +101,7 @@ function parseChart(json: unknown): ChartObject | undefined {
         createdAt: Date.parse(metadata.requiredString("creationTimestamp")),
         finalizers: metadata.strings("finalizers"),
         isProtected: protectedNamespace !== undefined,
+        hasOlderRelease: OLDER_RELEASE_ANNOTATION in metadata.stringMap("annotations"),
         isEmpty: isEmptyChart(json),
         isBound: Boolean(status.string("releaseName")),
         isApplied: parseChartRollout(json).waitsFor === undefined,

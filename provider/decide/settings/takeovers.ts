@@ -1,7 +1,7 @@
 /**
  * A chart in k0s's configuration takes over the Helm release of its name, and k0s uninstalls that release when the chart
- * disappears. Undoing such an edit would destroy a release that is older than the edit, so the Chart object is protected
- * until every controller has the chart and k0s has applied it (safety.md 39).
+ * disappears. Undoing such an edit would destroy a release that is older than the edit, so its Chart object is protected
+ * for good. One whose release k0s has installed is protected only until every controller has the chart (safety.md 39).
  */
 import { listFields, startsWithPath } from "../../model/settings/config-fields";
 import {
@@ -24,7 +24,7 @@ const INSTALLED_STATES = ["deployed", "superseded"];
 /**
  * - `added`: a rollback of this update would remove the chart.
  * - `spread`: a further controller gets the chart, so an existing Chart object is protected already if it needs to be.
- * - `undone`: the update removes a chart that only an unfinished update has added.
+ * - `undone`: the update removes a chart that the program has added, in a finished or an unfinished update.
  * - `unlisted`: k0s switches between k0s.yaml and the ClusterConfig object, and only the old source has the chart.
  */
 export interface ChartEdit {
@@ -44,13 +44,12 @@ export interface ChartSources {
     readonly rollback: unknown;
 }
 
-/** Leaves out the charts that the program removes on purpose. */
+/** Leaves out the charts that the program explicitly deletes. */
 export function listChartEdits(sources: ChartSources): ChartEdit[] {
     const { before, after, switchesSource, lastGood, desired, rollback } = sources;
     const isAdded = (release: ReleaseId): boolean =>
         !listsChart(before, release) || (listsChart(desired, release) && !listsChart(rollback, release));
     const isMeantToGo = (release: ReleaseId): boolean =>
-        listsChart(lastGood, release) ||
         listFields(desired).some(
             ({ path, value }) => value === null && startsWithPath([...CHARTS_PATH, release.name], path),
         );
@@ -60,7 +59,7 @@ export function listChartEdits(sources: ChartSources): ChartEdit[] {
             .map((release): ChartEdit => ({ release, kind: "added" })),
         ...listConfiguredReleases(before)
             .filter((release) => !listsChart(after, release) && !isMeantToGo(release))
-            .map((release): ChartEdit => ({ release, kind: switchesSource ? "unlisted" : "undone" })),
+            .map((release): ChartEdit => ({ release, kind: switchesSource && !listsChart(lastGood, release) ? "unlisted" : "undone" })),
     ];
 }
 
@@ -86,7 +85,8 @@ export function planTakeover(
         action: exists && condition ? "protect" : "none",
     });
     if (kind === "unlisted") return protectIf(chart !== undefined);
-    if (kind === "undone") return protectIf(history.some(({ createdAt }) => chart && createdAt < chart.createdAt));
+    if (kind === "undone")
+        return protectIf(history.some(({ createdAt }) => chart && (chart.hasOlderRelease || createdAt < chart.createdAt)));
     if (chart?.isProtected === false)
         return protectIf(kind === "added" && history.some((revision) => INSTALLED_STATES.includes(revision.status)));
     const deletesChart = chart?.isEmpty === true && (!exists || chart.release.namespace !== release.namespace);
@@ -106,5 +106,6 @@ export function decideTakeoverEnd(chart: ChartObject, configs: readonly unknown[
     if (configs.includes(undefined)) return "open";
     const listing = configs.filter((config) => listsChart(config, chart.release));
     if (listing.length === 0) return "abandon";
-    return listing.length === configs.length && chart.isApplied && !chart.isEmpty ? "complete" : "open";
+    const isComplete = listing.length === configs.length && chart.isApplied && !chart.isEmpty;
+    return isComplete && !chart.hasOlderRelease ? "complete" : "open";
 }

@@ -23,6 +23,8 @@ export interface ChartObject {
     readonly finalizers: readonly string[];
     /** k0s does not delete the object when its entry disappears, and deleting it uninstalls nothing. */
     readonly isProtected: boolean;
+    /** The release existed before this object did, so the protection lasts for as long as the object. */
+    readonly hasOlderRelease: boolean;
     /** It names no chart, so k0s cannot act on it. */
     readonly isEmpty: boolean;
     /** Its status names the release, so k0s upgrades that release and never reinstalls it. */

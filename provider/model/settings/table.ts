@@ -170,7 +170,7 @@ const ROWS: readonly SettingRow[] = [
         effect: "cluster",
         names: ["spec.extensions.helm.charts"],
         when: "removed",
-        note: "k0s UNINSTALLS the Helm release, unless the chart has not finished taking it over; adding the chart again installs a new one",
+        note: "k0s UNINSTALLS the Helm release, unless it is older than its chart; adding the chart again does not restore its data",
     },
     {
         effect: "cluster",

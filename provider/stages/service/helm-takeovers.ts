@@ -86,8 +86,7 @@ export async function checkTakeovers(operation: HostOperation, edits: readonly C
             kind === "added" || kind === "spread"
                 ? formatMessage({
                       what: `chart ${release.name} takes over the existing Helm release ${qualifiedName(release)}, and replaces its values`,
-                      evidence:
-                          "If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release.",
+                      evidence: "If that fails, the release stays installed.",
                   })
                 : describeKeptRelease(release),
         );
@@ -95,7 +94,7 @@ export async function checkTakeovers(operation: HostOperation, edits: readonly C
 }
 
 export function describeKeptRelease(release: ReleaseId): string {
-    return `the Helm release ${qualifiedName(release)} stays installed, without k0s managing it; \`${helmCommand("history", release)}\` shows whether k0s has upgraded it`;
+    return `the Helm release ${qualifiedName(release)} stays installed, without k0s managing it; \`${helmCommand("history", release)}\` shows whether k0s has upgraded it, and \`${helmCommand("uninstall", release)}\` deletes it with its claims`;
 }
 
 /** Runs before any controller gets the edit, so that no rollback, kill or change of leader can come first. */
@@ -135,7 +134,7 @@ export async function stopDroppedTakeovers(operation: HostOperation): Promise<st
     return dropped.map(({ release }) => release.name);
 }
 
-/** Ends the protection of each release about which all controllers agree. */
+/** Once all controllers agree, ends the protection of a release that k0s has installed, or deletes a dropped Chart object. */
 export async function settleTakeovers(operation: HostOperation): Promise<void> {
     const { cluster, clusterFacts, peers, heldLock, log } = operation;
     if (peers.hasPendingControllers()) return;

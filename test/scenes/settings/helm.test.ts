@@ -5,6 +5,7 @@ import { controllersOf, holdersOf, withSpec } from "../../world/engine/settings"
 import type { SimEvent, Simulation } from "../../world/sim";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
+import { type KubeObject, RESOURCES } from "../../world/sim/model/store";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import { keyFileWith } from "../../world/support/key-file";
@@ -17,6 +18,7 @@ const BAD_DNS = patchCoreDns("Deployment", "broken");
 const TYPO = { controllerManager: { extraArgs: { "no-such-flag": "1" } } };
 const DYNAMIC = { installFlags: ["--enable-dynamic-config"] };
 const LOCK_EXPIRY = 960;
+const KEPT = /db\/db stays installed.*`helm -n db uninstall db`/;
 
 const isStart = (event: SimEvent) => /^(re)?start$/.test(serviceActionOf(event));
 
@@ -27,7 +29,7 @@ async function deploy(scene: Scene) {
     const { helm, charts, configs } = new Manifests(cluster);
     helm.install("db");
     await scene.wait(5);
-    return { helm, configs, listCharts: () => cluster.store.list(charts).map(({ metadata }) => metadata.name) };
+    return { helm, charts, configs, listCharts: () => cluster.store.list(charts).map(({ metadata }) => metadata.name) };
 }
 
 /** Installs this k0s before the cluster starts, and returns the address of its only controller. */
@@ -120,16 +122,66 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
         },
     })),
     {
-        title: "a corrected takeover upgrades the release, and dropping the chart afterwards uninstalls it",
+        title: "a corrected takeover upgrades the release, which stays after a revert until it is uninstalled as advised",
         start: THREE,
         async play(scene) {
-            const { helm } = await deploy(scene);
+            const { helm, listCharts } = await deploy(scene);
             await scene.tryUp(withSpec(MISSING_DB));
             await scene.up(withSpec(DB));
             assert.deepEqual([helm.uninstalled, helm.history("db").length], [[], 2]);
-            assert.match(scene.warnings, /dropping its chart, also in a revert, uninstalls it/);
+            // Helm keeps ten revisions, so the history may no longer show that the release is older than its chart.
+            scene.sim.cluster.store.delete(RESOURCES.secrets, "sh.helm.release.v1.db.v1", "db");
             await scene.up();
-            assert.deepEqual(helm.uninstalled, ["db"]);
+            assert.match(scene.warnings, KEPT);
+            await passLeadershipAround(scene);
+            assert.deepEqual([helm.uninstalled, listCharts(), holdersOf(scene, "example/db")], [[], [], []]);
+            helm.uninstall("db");
+            await passLeadershipAround(scene);
+            assert.deepEqual(helm.history("db"), []);
+        },
+    },
+    ...[{}, DYNAMIC].map((plane) => ({
+        title: `dropping two charts from ${plane === DYNAMIC ? "the ClusterConfig object" : "k0s.yaml"} uninstalls only the release that the program installed`,
+        start: ONE,
+        async play(scene: Scene) {
+            const { helm, listCharts } = await deploy(scene);
+            await scene.up(withSpec({}, plane));
+            await scene.up(withSpec(withCharts(helmChart("db"), helmChart("web")), plane));
+            await scene.up(withSpec({}, plane));
+            await scene.wait(20);
+            assert.match(scene.warnings, KEPT);
+            assert.doesNotMatch(scene.warnings, /web\/web stays/);
+            assert.deepEqual([helm.uninstalled, listCharts()], [["web"], []]);
+        },
+    })),
+    {
+        title: "a release that the program installed is uninstalled although its chart reached the controllers in two runs",
+        start: THREE,
+        async play(scene) {
+            const { helm } = await deploy(scene);
+            const web = withSpec(withCharts(helmChart("web")));
+            await scene.up({ per: { c3: web.plane } });
+            await scene.up(web);
+            await scene.up();
+            assert.deepEqual(helm.uninstalled, ["web"]);
+        },
+    },
+    {
+        title: "a release that is older than its chart stays although nothing has recorded the takeover",
+        start: ONE,
+        async play(scene) {
+            const { helm, charts } = await deploy(scene);
+            await scene.up(withSpec(DB));
+            // As 0.16.0 has left it.
+            const unprotect = ({ metadata }: KubeObject): void => {
+                const kept = Object.entries(metadata.annotations ?? {}).filter(([key]) => key.startsWith("k0s."));
+                const finalizers = ["helm.k0sproject.io/uninstall-helm-release"];
+                Object.assign(metadata, { annotations: Object.fromEntries(kept), ownerReferences: [], finalizers });
+            };
+            scene.sim.cluster.store.update(charts, "k0s-addon-chart-db", unprotect, "kube-system");
+            await scene.up();
+            assert.match(scene.warnings, KEPT);
+            assert.deepEqual(helm.uninstalled, []);
         },
     },
     {

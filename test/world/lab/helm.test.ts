@@ -94,8 +94,12 @@ else
             await assertIntact(2);
         });
 
-        it("uninstalls the release when the program then drops the chart", async () => {
-            await upWithoutDrift(lab(), "the removal", await cluster());
-            await eventually(60, async () => assert.equal((await helm("list -q")).trim(), ""));
+        it("keeps the release when the program then drops the chart, and prints how to uninstall it", async () => {
+            const reverted = await cluster();
+            const output = await lab().outputDuring(() => upWithoutDrift(lab(), "the removal", reverted));
+            assert.equal(await chartFields("metadata.name"), "");
+            await assertIntact(2);
+            await helm(/`helm (-n default uninstall db)`/.exec(output)?.[1] ?? assert.fail(output));
+            assert.equal((await helm("list -q")).trim(), "");
         });
     });
