@@ -32,7 +32,7 @@ interface Replica {
 }
 
 /** For a dry run, which lists the stages of a move if a rule permits one. */
-export const ANY_MOVE = { source: "", target: "", phase: "switching", volumes: [], claims: [] } as const;
+export const ANY_MOVE = { source: "", target: "", phase: "switching", volumes: [], claims: [], users: [] } as const;
 
 /** Copies the volumes before the drain. Deletes the copies of an earlier attempt that this one does not continue. */
 export const copyVolumesAhead = action(

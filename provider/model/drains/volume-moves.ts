@@ -1,6 +1,6 @@
 /** The move of local volumes to another Node (`volumes: "move"` in `drain.rules`). */
 import type { RawObject } from "../raw-object";
-import type { ObjectName, ReplicaClaim } from "./workloads";
+import type { ObjectName, ReplicaClaim, WorkloadPod } from "./workloads";
 
 /** On a PersistentVolume; see `PersistentVolume.movedFrom`. */
 export const MOVED_FROM_ANNOTATION = "pulumi-mke/moved-from";
@@ -69,6 +69,8 @@ export interface PlannedMove {
     readonly target: string;
     readonly volumes: readonly MovingVolume[];
     readonly claims: readonly ReplicaClaim[];
+    /** The pods that used the volumes when the move was planned. */
+    readonly users: readonly WorkloadPod[];
 }
 
 export interface FinishedMove extends PlannedMove {

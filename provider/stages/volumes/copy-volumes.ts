@@ -7,7 +7,7 @@ import { qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { loggedStage } from "../stage";
 import { persevere, reachVolumes, VOLUME_SECONDS } from "./hosts";
-import { describeClaims } from "./move-records";
+import { describeClaims, type Move } from "./move-records";
 
 const COPY_STAGE = "copying volumes";
 /** After a copy that took longer, a second one catches up before the pod stops. */
@@ -54,7 +54,7 @@ export const verifyCopies = loggedStage(
 /** Returns the number of bytes sent. */
 export async function runPass(
     operation: Operation,
-    move: Omit<PlannedMove, "claims">,
+    move: Move,
     pass: CopyPass,
     deadline: Deadline,
 ): Promise<number> {

@@ -9,7 +9,7 @@ import { readLeaseRecords, writeLeaseRecord } from "../workloads/lease-records";
 
 const MOVE_RECORD_ANNOTATION = "pulumi-mke/move";
 
-export type Move = Omit<PlannedMove, "claims">;
+export type Move = Omit<PlannedMove, "claims" | "users">;
 
 export async function readMoveRecords(kube: Pick<Kube, "leases">): Promise<MoveRecord[]> {
     const records = await readLeaseRecords(kube, MOVE_RECORD_ANNOTATION);

@@ -9,7 +9,6 @@ import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
     findDirectoryObstacle,
     findRivals,
-    findVolumeConflict,
     findVolumeObstacle,
     groupByPods,
     rankTargets,
@@ -22,23 +21,19 @@ import {
     findLackOfSpace,
     findWrongDisk,
 } from "../../decide/workloads/target-disks";
-import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { invitesWorkers } from "../../model/membership/worker-group";
 import type { DirectoryFacts, MovingVolume, PlannedMove, VolumeDirectory } from "../../model/drains/volume-moves";
-import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/drains/workloads";
+import { parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/drains/workloads";
 import { remainingOf, takersAmong } from "../workloads/leaving-nodes";
 import type { Subject } from "../workloads/refuse-losses";
 import { toReplicaClaim } from "../workloads/volume-evidence";
 import { reachVolumes, readSteadyNodes } from "./hosts";
 import { readMoveRecords } from "./move-records";
 import { nodePodsReader } from "../workloads/fit-reader";
-import { readMisfit } from "./pod-fit";
+import { NO_TARGET_ADVICE, readNamespacePods, readTargetMisfit, usersOf } from "./pod-fit";
 import { RIVAL_ADVICE } from "./rival-volumes";
-
-const NO_TARGET_ADVICE =
-    "Add or prepare a node that stays, and that can take the pod and its volumes. Then repeat the command.";
 
 export interface MovePlan {
     readonly moves: PlannedMove[];
@@ -54,8 +49,8 @@ export async function planMoves(operation: Subject, volumes: readonly VolumeEvid
     if (volumes.length === 0) return plan;
     const { kube } = operation.cluster;
     const nodes = await readSteadyNodes(operation);
-    const namespaces = [...new Set(volumes.map(({ subject }) => subject.namespace))];
-    const pods = (await Promise.all(namespaces.map((name) => kube.workloads.podsInNamespace(name, [])))).flat();
+    const namespaces = volumes.map(({ subject }) => subject.namespace);
+    const pods = await readNamespacePods(operation, namespaces);
     const planner = new MovePlanner(operation, nodes, await kube.storage.volumes(), withoutReplaced(pods));
     for (const group of groupByPods(volumes, pods)) {
         const result = await planner.plan(group);
@@ -95,9 +90,8 @@ class MovePlanner {
     /** Undefined if a dry run finds no obstacle. */
     async plan(group: readonly VolumeEvidence[]): Promise<PlannedMove | Obstacle | undefined> {
         const { nodeName, inputs, handover, isDryRun = false } = this.operation;
-        const users = this.pods.filter(
-            (pod) => !hasFinished(pod) && group.some(({ claim }) => claimsOf(pod).includes(claim)),
-        );
+        const claims = group.map(({ claim }) => claim);
+        const users = usersOf(claims, this.pods);
         const staying = users.find((pod) => staysOnNode(inputs.drain, pod));
         if (staying !== undefined) return { what: `${staying.name} is not evicted`, stayingPod: staying };
         const measured = await this.measure(group);
@@ -108,13 +102,13 @@ class MovePlanner {
         const reasons: string[] = [];
         const podsOn = nodePodsReader(this.operation.cluster.kube);
         const candidates = await this.candidatesFor(group, users);
+        const around = { nodes: this.nodes, pods: this.pods, volumes: this.allVolumes };
         for (const node of candidates) {
             const reason =
-                (await readMisfit(this.operation, users, node, { nodes: this.nodes, pods: this.pods }, podsOn)) ??
-                findVolumeConflict(volumes, users, node, this.allVolumes) ??
+                (await readTargetMisfit(this.operation, { volumes, users }, node, around, podsOn)) ??
                 (isDryRun ? undefined : await this.allocate(node, measured));
             if (reason === undefined) {
-                const move = { source: nodeName, target: node.name, volumes, claims: group.map(toReplicaClaim) };
+                const move = { source: nodeName, target: node.name, volumes, users, claims: group.map(toReplicaClaim) };
                 this.pods = afterMoves(this.pods, [move]);
                 return move;
             }

@@ -1,21 +1,22 @@
 /** Makes verified copies the volumes of their claims. After a failure, settle-moves.ts decides which copy stays. */
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
-import { afterMoves } from "../../decide/workloads/placement";
+import { type MkeError, RefusedError } from "../../basics/errors";
+import { afterMoves, withoutReplaced } from "../../decide/workloads/placement";
 import { causeOf, describePod } from "../../decide/workloads/recovery";
 import { toManifest, toMovedVolume } from "../../decide/workloads/storage-manifests";
+import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { redactToSingleLine } from "../../model/options/secrets";
 import type { MoveRecord, PlannedMove, SavedVolume } from "../../model/drains/volume-moves";
-import { hasFinished, type WorkloadPod } from "../../model/drains/workloads";
+import { hasFinished, qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { loggedStage, stage, stageValue } from "../stage";
 import { timeoutAdvice, blockedMoveAdvice } from "../workloads/overrides";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { runPass } from "./copy-volumes";
 import { VOLUME_SECONDS, readSteadyNodes } from "./hosts";
-import { describeClaims, writeMoveRecord } from "./move-records";
-import { readMisfit } from "./pod-fit";
+import { describeClaims, type Move, writeMoveRecord } from "./move-records";
+import { NO_TARGET_ADVICE, readMisfit, readNamespacePods, readTargetMisfit, usersOf } from "./pod-fit";
 import { requireNoRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsers, readUsersOn } from "./volume-objects";
 import { type PodPollResult, waitForDrainedPods } from "../workloads/slow-starts";
@@ -35,9 +36,12 @@ export const recordMove = stage(
         const { kube } = operation.cluster;
         const nodes = await readSteadyNodes(operation, move.target);
         const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
-        if (source === undefined || target?.ready !== true || target.unschedulable)
-            throw refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}`);
+        const unfit = (reason: string): MkeError =>
+            refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}: ${reason}`).withAddedAdvice(NO_TARGET_ADVICE);
+        if (source === undefined || target === undefined) throw unfit(`${source ? move.target : move.source} was deleted`);
         await requireNoRivals(operation, [move], SWITCH_STAGE);
+        const misfit = await recheckTarget(operation, move, target, nodes);
+        if (misfit !== undefined) throw unfit(`it ${misfit}`);
         const volumes: SavedVolume[] = [];
         for (const volume of move.volumes) {
             const [current, claim] = await Promise.all([
@@ -59,6 +63,24 @@ export const recordMove = stage(
     },
     { retriesApi: true },
 );
+
+/** Repeats the plan's check on fresh facts. As in the plan, the moves that were planned earlier count as done. */
+async function recheckTarget(
+    operation: Operation,
+    move: PlannedMove,
+    target: NodeObject,
+    nodes: readonly NodeObject[],
+): Promise<string | undefined> {
+    const planned = plannedMovesOf(operation);
+    const earlier = planned.slice(0, Math.max(planned.indexOf(move), 0));
+    const namespaces = [...earlier, move].flatMap(({ claims }) => claims.map(({ namespace }) => namespace));
+    const pods = afterMoves(withoutReplaced(await readNamespacePods(operation, namespaces)), earlier);
+    const current = usersOf(move.claims.map(qualifiedName), pods);
+    // An evicted pod may not have been created again yet.
+    const users = current.length > 0 ? current : move.users;
+    const volumes = await operation.cluster.kube.storage.volumes();
+    return readTargetMisfit(operation, { ...move, users }, target, { nodes, pods, volumes });
+}
 
 export async function requireUnused(operation: Operation, record: MoveRecord): Promise<void> {
     const [user] = await readUsersOn(operation, record, "source");
@@ -111,7 +133,7 @@ export const awaitMovedPods = stage(
 async function awaitsOnlyNodeDeletion(
     operation: Operation,
     pod: WorkloadPod,
-    record: Omit<PlannedMove, "claims">,
+    record: Move,
 ): Promise<boolean> {
     if (pod.state !== "unschedulable" || pod.spreadKeys.length === 0) return false;
     const { kube } = operation.cluster;

@@ -97,6 +97,27 @@ describeScenes("the target of a volume's move", __filename, [
             assert.deepEqual([scene.erased, db.serving], [[], 3]);
         },
     },
+    ...(["the first copy", "the last copy"] as const).map((step): SceneCase => ({
+        title: `is given up if it gets a taint during ${step}, and takes the volume once the taint is gone`,
+        start,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const setTaints = (...taints: object[]): void =>
+                void scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) => Object.assign(spec ?? {}, { taints }));
+            scene.once(MOVE_STEPS[step], () => setTaints({ key: "reclaimed-soon", effect: "NoSchedule" }));
+            const since = scene.sim.events.length;
+            const error = await scene.tryUp(REPLACED);
+            assert.match(error, /w4 can no longer take[^]*has a taint that db-0 does not tolerate[^]*repeat the command/);
+            const events = scene.sim.events.slice(since);
+            assert.ok(!events.some(MOVE_STEPS["the volume's deletion"]), "the volume was switched");
+            assert.equal(events.some(isEviction), step === "the last copy");
+            await scene.wait(20);
+            assert.deepEqual([scene.erased, db.nodes, db.serving], [[], ["w1"], 1]);
+            setTaints();
+            await scene.up(REPLACED);
+            assert.deepEqual([db.nodes, db.serving], [["w4"], 1]);
+        },
+    })),
     {
         title: "keeps the 15 % free that the kubelet requires for images",
         start: { ...start, pools: { pool: "w1 w2 w3" } },
