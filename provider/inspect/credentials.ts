@@ -1,11 +1,11 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { ClientCertificate } from "../adapters/kube";
 import { type KubeCredentials, readKubeCredentials } from "../adapters/kube/credentials";
-import type { Deadline } from "../basics/deadline";
 import { ApiError } from "../basics/errors";
 import { sha256Hex } from "../basics/hash";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/query-inputs";
+import { CertificateStore, type StoreOptions } from "./certificate-store";
 
 type ClientSpec = Pick<KubeconfigInputs, "user" | "groups" | "expiresAfter">;
 
@@ -22,16 +22,18 @@ const MAX_STORE_ATTEMPTS = 3;
 export async function getOrIssueCredentials(
     cluster: ClusterConnection,
     client: ClientSpec,
-    { skipWrites, deadline }: { readonly skipWrites: boolean; readonly deadline: Deadline },
+    options: StoreOptions,
 ): Promise<KubeCredentials | undefined> {
+    const { skipWrites, deadline } = options;
     // The helper is the controller through which the cluster is accessed.
-    const { helperController, helperControllerFacts, kube, etcd } = cluster;
+    const { helperController, helperControllerFacts, kube } = cluster;
     const { ca, cert, key } = await readKubeCredentials(helperController, helperControllerFacts.dataDir, deadline);
     const adminCertificate = client.user === undefined ? { cert, key } : undefined;
-    const storageKey = storageKeyOf(client);
+    const store = await CertificateStore.open(cluster, options);
+    const name = entryNameOf(client);
     for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
-        const storedEntry = await etcd.getValue(storageKey);
-        const storedCertificate = storedEntry && parseClientCertificate(storedEntry.content);
+        const { content = "", entry } = await store.read(name);
+        const storedCertificate = parseClientCertificate(content);
         if (
             storedCertificate !== undefined &&
             !isDueForRenewal(storedCertificate.cert, { ca, now: kube.now(), replacementCert: adminCertificate?.cert })
@@ -41,7 +43,7 @@ export async function getOrIssueCredentials(
         const { user = "", groups, expiresAfter } = client;
         const subject = { user, groups, lifetimeSeconds: Math.round(expiresAfter * SECONDS_PER_HOUR) };
         const newCertificate = adminCertificate ?? (await kube.certificates.issue(subject, deadline));
-        if (await etcd.compareAndSwap(storageKey, JSON.stringify(newCertificate), storedEntry))
+        if (await store.replace(name, JSON.stringify(newCertificate), entry))
             return { ca, ...newCertificate };
     }
     throw new ApiError({
@@ -52,14 +54,11 @@ export async function getOrIssueCredentials(
     });
 }
 
-/**
- * The certificate's key in etcd. It covers `expiresAfter`, so that changing the lifetime issues a new certificate
- * immediately.
- */
-function storageKeyOf({ user, groups, expiresAfter }: ClientSpec): string {
-    if (user === undefined) return "kubeconfigs/admin";
+/** It covers `expiresAfter`, so that changing the lifetime issues a new certificate immediately. */
+function entryNameOf({ user, groups, expiresAfter }: ClientSpec): string {
+    if (user === undefined) return "admin";
     const client = JSON.stringify([user, [...new Set(groups)].sort(), expiresAfter]);
-    return `kubeconfigs/${sha256Hex(client)}`;
+    return sha256Hex(client);
 }
 
 /**

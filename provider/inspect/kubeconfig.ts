@@ -31,15 +31,16 @@ interface KubeconfigOptions extends CallerOptions {
  */
 export function fetchKubeconfig(inputs: KubeconfigInputs, caller: KubeconfigOptions): Promise<string | undefined> {
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
-        const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
+        const warn = (text: string): void => prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(text, "quiet");
+        const { skipWrites } = caller;
+        const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites, deadline, warn });
         if (credentials === undefined) return undefined;
         const { clusterId } = cluster.helperControllerFacts;
         const choice = await chooseServer(cluster, inputs, caller, deadline);
         const stored = inputs.server === undefined ? (caller.storedKubeconfigs ?? []) : [];
         const changed = findChangedKubeconfig(stored, { clusterId, server: choice.server });
         const { server, warnings = [] } = changed === undefined ? choice : keepServer(changed, choice.server);
-        for (const warning of warnings)
-            prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
+        for (const warning of warnings) warn(warning);
         return renderKubeconfig({
             ...credentials,
             server,

@@ -225,6 +225,17 @@ class EtcdClient implements EtcdWithRanges {
         return succeeded;
     }
 
+    async listNames(directory: string): Promise<readonly string[]> {
+        const prefix = `${KEY_PREFIX}${directory}`;
+        const keys = await this.read(`reading ${prefix}`, () => this.client.getAll().prefix(prefix).keys());
+        return keys.map((key) => key.slice(prefix.length));
+    }
+
+    async deleteValue(name: string): Promise<void> {
+        const key = `${KEY_PREFIX}${name}`;
+        await this.call(`deleting ${key}`, () => this.client.delete().key(key).exec());
+    }
+
     async usage(): ReturnType<EtcdWithMaintenance["usage"]> {
         const { header, dbSize, dbSizeInUse } = await this.read("status", () => this.client.maintenance.status());
         return { size: Number(dbSize), sizeInUse: Number(dbSizeInUse), revision: header.revision };

@@ -33,6 +33,10 @@ export interface Etcd extends Disposable {
      * Returns false on a conflict.
      */
     compareAndSwap(name: string, content: string, expected: StoredEtcdValue | undefined): Promise<boolean>;
+    /** The names of the values that begin with `directory`, without that prefix. */
+    listNames(directory: string): Promise<readonly string[]>;
+    /** Succeeds if the value does not exist. */
+    deleteValue(name: string): Promise<void>;
     close(): void;
 }
 

@@ -177,6 +177,14 @@ describe("a real etcd of three members", () => {
         assert.equal((await one.getValue("test"))?.content, "second");
     });
 
+    it("lists the names in a directory, and deletes one value", async () => {
+        const etcd = await connect("c1");
+        for (const name of ["dir/a", "dir/ab", "dir0"]) await etcd.compareAndSwap(name, "text", undefined);
+        assert.deepEqual(await etcd.listNames("dir/"), ["a", "ab"]);
+        for (const name of ["dir/a", "dir/missing"]) await etcd.deleteValue(name);
+        assert.deepEqual([await etcd.listNames("dir/"), await etcd.listNames("none/")], [["ab"], []]);
+    });
+
     it("lists the beginnings of a directory's values across pages of more than 4 MiB", async () => {
         const etcd = await cluster.connect(member("c1"), 60_000);
         opened.push(etcd);

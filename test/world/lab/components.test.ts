@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { type ClusterReport, getClusterOutput, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { etcdctl } from "./inspect";
 import { describeOnLab, type Lab } from "./lab";
-import { c1, c2, c3, CONTROLLER_FLAGS, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, c3, CONTROLLER_FLAGS, runOn, w1, WORKER_FLAGS } from "./machines";
 import { deployWith } from "./pods";
 
 describeOnLab("MkeControlPlane and MkeWorkerPool", (lab) => {
@@ -31,6 +32,12 @@ describeOnLab("MkeControlPlane and MkeWorkerPool", (lab) => {
         await deployWith(kubeconfig, c1);
         assert.deepEqual((await lab().engine.up(programOf(lab()))).changes, { same: 7 });
         assert.equal(await lab().kubeconfig(), kubeconfig);
+    });
+
+    it("keeps no private key of that kubeconfig in etcd in plain text", async () => {
+        const stored = await runOn(c1, etcdctl("get --prefix /pulumi-mke/"));
+        assert.ok(stored.includes("/pulumi-mke/encrypted-kubeconfigs/admin"), "the certificate is not stored");
+        assert.ok(!stored.includes("PRIVATE KEY"), "etcd has a private key in plain text");
     });
 });
 

@@ -33,6 +33,9 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides
             values.set(key, { content, revision: String(Number(expected?.revision ?? 0) + 1) });
             return true;
         },
+        listNames: async (directory) =>
+            [...values.keys()].filter((key) => key.startsWith(directory)).map((key) => key.slice(directory.length)),
+        deleteValue: async (key) => void values.delete(key),
         close: () => undefined,
         [Symbol.dispose]() {
             this.close();

@@ -78,21 +78,27 @@ const MAINTENANCE: Service = {
         }),
 };
 
-/** Supports reads of single keys and of the Secrets, and transactions that compare `mod_revision`. */
+/** Supports reads, the deletion of single keys, and transactions that compare `mod_revision`. */
 const KV: Service = {
     range: async (receiver, { key, range_end: end, limit }) => {
         await requireCommit(receiver);
         if (end instanceof Buffer && end.length > 0) {
-            const kvs = receiver.cluster.encryption
-                .listStored()
-                .filter((stored) => stored.key.compare(key as Buffer) >= 0 && stored.key.compare(end) < 0);
-            const more = kvs.length > Number(limit);
-            return { header: responseHeader(receiver), kvs: kvs.slice(0, Number(limit)), more, count: kvs.length };
+            const { encryption, etcdValues } = receiver.cluster;
+            const own = [...etcdValues].map(([name, { value }]) => ({ key: Buffer.from(name), value }));
+            const kvs = [...own, ...encryption.listStored()].filter(
+                (stored) => stored.key.compare(key as Buffer) >= 0 && stored.key.compare(end) < 0,
+            );
+            const page = kvs.slice(0, Number(limit) || undefined);
+            return { header: responseHeader(receiver), kvs: page, more: page.length < kvs.length, count: kvs.length };
         }
         const stored = receiver.cluster.etcdValues.get(String(key));
         const kvs = stored === undefined ? [] : [{ key, value: stored.value, mod_revision: String(stored.revision) }];
         return { header: responseHeader(receiver), kvs, count: kvs.length };
     },
+    deleteRange: (receiver, { key }) =>
+        commitWrite(receiver, `DeleteRange ${String(key)}`, () => ({
+            deleted: Number(receiver.cluster.etcdValues.delete(String(key))),
+        })),
     compact: (receiver) => commitWrite(receiver, "Compact", () => ({})),
     txn: async (receiver, request) => {
         const { compare, success } = request as unknown as Transaction;
