@@ -32,7 +32,10 @@ export class CertificateStore {
     ) {}
 
     /** Encrypts any entries in plain text. A full etcd or a lost `sa.key` only warns, because this run may be the repair. */
-    static async open(cluster: ClusterConnection, { skipWrites, deadline, warn }: StoreOptions): Promise<CertificateStore> {
+    static async open(
+        cluster: ClusterConnection,
+        { skipWrites, deadline, warn }: StoreOptions,
+    ): Promise<CertificateStore> {
         const { helperController, helperControllerFacts, etcd } = cluster;
         const path = `${helperControllerFacts.dataDir}/pki/sa.key`;
         // An administrator's copy of the file may have other line endings.

@@ -43,8 +43,7 @@ export async function getOrIssueCredentials(
         const { user = "", groups, expiresAfter } = client;
         const subject = { user, groups, lifetimeSeconds: Math.round(expiresAfter * SECONDS_PER_HOUR) };
         const newCertificate = adminCertificate ?? (await kube.certificates.issue(subject, deadline));
-        if (await store.replace(name, JSON.stringify(newCertificate), entry))
-            return { ca, ...newCertificate };
+        if (await store.replace(name, JSON.stringify(newCertificate), entry)) return { ca, ...newCertificate };
     }
     throw new ApiError({
         stage: "storing a client certificate",

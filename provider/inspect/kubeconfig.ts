@@ -31,7 +31,8 @@ interface KubeconfigOptions extends CallerOptions {
  */
 export function fetchKubeconfig(inputs: KubeconfigInputs, caller: KubeconfigOptions): Promise<string | undefined> {
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
-        const warn = (text: string): void => prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(text, "quiet");
+        const warn = (text: string): void =>
+            prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(text, "quiet");
         const { skipWrites } = caller;
         const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites, deadline, warn });
         if (credentials === undefined) return undefined;

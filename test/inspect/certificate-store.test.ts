@@ -36,7 +36,9 @@ describe("the private keys of kubeconfigs in etcd", () => {
     const listEntries = (): string[] => [...sim.cluster.etcdValues.keys()].sort();
     const listLeaks = (): string[] =>
         [...sim.cluster.etcdValues]
-            .filter(([, { value }]) => /PRIVATE KEY/.test(`${String(value)}${String(Buffer.from(String(value), "base64"))}`))
+            .filter(([, { value }]) =>
+                /PRIVATE KEY/.test(`${String(value)}${String(Buffer.from(String(value), "base64"))}`),
+            )
             .map(([name]) => name);
     const put = (name: string, value: Buffer | string): unknown =>
         sim.cluster.etcdValues.set(name, { value: Buffer.from(value), revision: 2 });

@@ -59,7 +59,10 @@ export function listChartEdits(sources: ChartSources): ChartEdit[] {
             .map((release): ChartEdit => ({ release, kind: "added" })),
         ...listConfiguredReleases(before)
             .filter((release) => !listsChart(after, release) && !isMeantToGo(release))
-            .map((release): ChartEdit => ({ release, kind: switchesSource && !listsChart(lastGood, release) ? "unlisted" : "undone" })),
+            .map((release): ChartEdit => ({
+                release,
+                kind: switchesSource && !listsChart(lastGood, release) ? "unlisted" : "undone",
+            })),
     ];
 }
 
@@ -86,7 +89,9 @@ export function planTakeover(
     });
     if (kind === "unlisted") return protectIf(chart !== undefined);
     if (kind === "undone")
-        return protectIf(history.some(({ createdAt }) => chart && (chart.hasOlderRelease || createdAt < chart.createdAt)));
+        return protectIf(
+            history.some(({ createdAt }) => chart && (chart.hasOlderRelease || createdAt < chart.createdAt)),
+        );
     if (chart?.isProtected === false)
         return protectIf(kind === "added" && history.some((revision) => INSTALLED_STATES.includes(revision.status)));
     const deletesChart = chart?.isEmpty === true && (!exists || chart.release.namespace !== release.namespace);

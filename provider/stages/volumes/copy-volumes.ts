@@ -52,12 +52,7 @@ export const verifyCopies = loggedStage(
 );
 
 /** Returns the number of bytes sent. */
-export async function runPass(
-    operation: Operation,
-    move: Move,
-    pass: CopyPass,
-    deadline: Deadline,
-): Promise<number> {
+export async function runPass(operation: Operation, move: Move, pass: CopyPass, deadline: Deadline): Promise<number> {
     let totalBytes = 0;
     for (const volume of move.volumes) {
         const earlierBytes = totalBytes;

@@ -37,8 +37,12 @@ export const recordMove = stage(
         const nodes = await readSteadyNodes(operation, move.target);
         const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
         const unfit = (reason: string): MkeError =>
-            refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}: ${reason}`).withAddedAdvice(NO_TARGET_ADVICE);
-        if (source === undefined || target === undefined) throw unfit(`${source ? move.target : move.source} was deleted`);
+            refusal(
+                operation,
+                `Node ${move.target} can no longer take ${describeClaims(move)}: ${reason}`,
+            ).withAddedAdvice(NO_TARGET_ADVICE);
+        if (source === undefined || target === undefined)
+            throw unfit(`${source ? move.target : move.source} was deleted`);
         await requireNoRivals(operation, [move], SWITCH_STAGE);
         const misfit = await recheckTarget(operation, move, target, nodes);
         if (misfit !== undefined) throw unfit(`it ${misfit}`);
@@ -130,11 +134,7 @@ export const awaitMovedPods = stage(
 );
 
 /** The source is erased before such a pod starts, so the scheduler's message alone is not enough. */
-async function awaitsOnlyNodeDeletion(
-    operation: Operation,
-    pod: WorkloadPod,
-    record: Move,
-): Promise<boolean> {
+async function awaitsOnlyNodeDeletion(operation: Operation, pod: WorkloadPod, record: Move): Promise<boolean> {
     if (pod.state !== "unschedulable" || pod.spreadKeys.length === 0) return false;
     const { kube } = operation.cluster;
     const nodes = await kube.nodes();

@@ -103,11 +103,16 @@ describeScenes("the target of a volume's move", __filename, [
         async play(scene) {
             const db = scene.apps.add(DB);
             const setTaints = (...taints: object[]): void =>
-                void scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) => Object.assign(spec ?? {}, { taints }));
+                void scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) =>
+                    Object.assign(spec ?? {}, { taints }),
+                );
             scene.once(MOVE_STEPS[step], () => setTaints({ key: "reclaimed-soon", effect: "NoSchedule" }));
             const since = scene.sim.events.length;
             const error = await scene.tryUp(REPLACED);
-            assert.match(error, /w4 can no longer take[^]*has a taint that db-0 does not tolerate[^]*repeat the command/);
+            assert.match(
+                error,
+                /w4 can no longer take[^]*has a taint that db-0 does not tolerate[^]*repeat the command/,
+            );
             const events = scene.sim.events.slice(since);
             assert.ok(!events.some(MOVE_STEPS["the volume's deletion"]), "the volume was switched");
             assert.equal(events.some(isEviction), step === "the last copy");

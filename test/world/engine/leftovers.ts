@@ -36,7 +36,8 @@ function leftOnObject(object: KubeObject): string[] {
     // A run has waited for these workloads in vain, and keeps their record for the next drain.
     if (metadata.labels?.[`${PREFIX}unrecovered`] === "true") return [];
     // Such a Chart stays protected for as long as it is declared.
-    const managesOlderRelease = metadata.annotations?.[`${PREFIX}older-release`] !== undefined && spec?.["chartName"] !== undefined;
+    const managesOlderRelease =
+        metadata.annotations?.[`${PREFIX}older-release`] !== undefined && spec?.["chartName"] !== undefined;
     const records = Object.keys(metadata.annotations ?? {})
         .filter((key) => key.startsWith(PREFIX) && !(managesOlderRelease && /\/(takeover|older-release)$/.test(key)))
         .filter((key) => !LASTING_ANNOTATIONS.some((lasting) => lasting.test(key.slice(PREFIX.length))));
