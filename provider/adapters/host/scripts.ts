@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ScriptName } from "./script-protocol";
 
-const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
+const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release", "lib-sync"];
 const COPY_LIBRARIES = ["lib-lock", "lib-volume", "lib-blocks", "lib-archive"];
 
 /** The extra files of shell functions that a script needs, by script name. */
@@ -16,7 +16,11 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     "volume-copy": COPY_LIBRARIES,
     "volume-send": COPY_LIBRARIES,
     "volume-receive": [...COPY_LIBRARIES, "lib-patch"],
-    "write-file": ["lib-lock"],
+    "write-file": ["lib-lock", "lib-sync"],
+    "upload-finish": ["lib-sync"],
+    "keep-copies": ["lib-sync"],
+    backup: ["lib-sync"],
+    fence: ["lib-sync"],
 };
 
 const cache = new Map<string, string>();

@@ -102,8 +102,9 @@ copy_bundles() {
     while read -r sum bundle; do
         mkdir -p "$copies"
         cat "$bundle" >"$work/bundle"
-        sync "$work/bundle" 2>/dev/null || sync
+        sync "$work/bundle"
         mv -f "$work/bundle" "$copies/$sum.tar"
+        sync_name "$copies/$sum.tar"
     done <"$work/uncopied"
     while read -r sum size _; do printf 'bundle %s %s %s\n' "$sum" "$size" "$copies/$sum.tar"; done <"$record"
 }
@@ -248,7 +249,8 @@ else
     [ ! -e "$final" ] || fail "$final exists already"
 fi
 chmod 0600 "$work/archive"
-sync "$work/archive" 2>/dev/null || sync
+sync "$work/archive"
 mv "$work/archive" "$final"
+sync_name "$final"
 [ "$KEEP" -eq 0 ] || remove_old
 printf 'archive %s\nsize %s\nsha256 %s\n' "$final" "$(size_of "$final")" "$(sha256_of "$final")"

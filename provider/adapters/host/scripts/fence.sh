@@ -21,10 +21,11 @@ if [ -d "$member" ]; then
     for part in "$DATA_DIR/pki" /etc/k0s/k0s.yaml "$unit"; do
         [ ! -e "$part" ] || cp -RpH "$part" "$kept/"
     done
+    sync_tree "$kept"
 fi
 rm -f "$unit"
 ! has_systemd || systemctl daemon-reload
 [ -n "$kept" ] || exit 0
-mv "$member" "$kept/member"
+move_synced "$member" "$kept/member"
 sync
 printf '%s' "$kept"

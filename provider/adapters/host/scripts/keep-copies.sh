@@ -10,4 +10,5 @@ while IFS= read -r file; do
 done <<END
 $FILES
 END
+sync_tree "$directory"
 printf '%s' "$directory"

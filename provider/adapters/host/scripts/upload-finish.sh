@@ -1,7 +1,7 @@
 #!/bin/sh
 # in:  TEMPORARY (as upload-begin named it), FILE, SIZE, SHA256 (hex), MODE (octal), OWNER (`<user>:<group>`),
 #      NEW (`yes`: FILE must not exist)
-# out: `<size> <mtime>`. TEMPORARY is renamed to FILE if its size and checksum match, and removed otherwise.
+# out: `<size> <mtime>`. TEMPORARY is synced to disk and renamed to FILE if its size and checksum match, and removed otherwise.
 
 trap 'rm -f "$TEMPORARY"' EXIT
 trap 'exit 143' HUP INT TERM
@@ -12,8 +12,10 @@ sum=$(sha256_of "$TEMPORARY")
 chown "$OWNER" "$TEMPORARY"
 chmod "$MODE" "$TEMPORARY"
 written=$(stat -c '%s %Y' "$TEMPORARY")
+sync "$TEMPORARY"
 if [ "$NEW" = yes ]; then
     if [ -e "$FILE" ] || [ -L "$FILE" ]; then fail "$FILE was created by another process during the upload"; fi
 fi
 mv -f "$TEMPORARY" "$FILE"
+sync_name "$FILE"
 printf '%s' "$written"

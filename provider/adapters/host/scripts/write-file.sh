@@ -15,9 +15,11 @@ printf '%s' "$CONTENT" | from_base64 >"$temporary"
 [ "$(size_of "$temporary")" = "$SIZE" ] || fail "writing $FILE failed; is the disk full?"
 chown 0:0 "$temporary"
 chmod "$MODE" "$temporary"
+sync "$temporary"
 if have flock; then
     exec 9<"$directory"
     await_lock 9 20 || fail "timed out waiting for another process to unlock $directory"
 fi
 on_machine
 mv -f "$temporary" "$FILE"
+sync_name "$FILE"

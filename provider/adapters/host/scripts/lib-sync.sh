@@ -1,0 +1,40 @@
+#!/bin/sh
+# A copy must survive a power cut before its original is deleted or overwritten. A `sync` that takes no paths ignores them,
+# and flushes every file system.
+
+# sync_name PATH: writes the directory entries that lead to the path to disk. Some file systems cannot sync a directory.
+sync_name() {
+    set -- "${1%/*}"
+    while [ "${1%/*}" != "$1" ]; do set -- "${1%/*}" "$@"; done
+    shift
+    sync / "$@" 2>/dev/null || true
+}
+
+# sync_tree PATH: writes a file, or a directory with its content, to disk. Fails if the disk reports an error.
+sync_tree() {
+    find "$1" -type f -exec sync {} + || return 1
+    find "$1" -type d -exec sync {} + 2>/dev/null || true
+    sync_name "$1"
+}
+
+# Prints `<id> <options>` of the mount that holds a resolved path.
+mount_of() {
+    TARGET=$(as_kernel "$1") awk '
+        ($5 == "/" || index(ENVIRON["TARGET"] "/", $5 "/") == 1) && length($5) >= longest { longest = length($5); found = $1 " " $6 }
+        END { print found }' /proc/self/mountinfo
+}
+
+# A rename works only within one mount, and on Btrfs within one device number.
+rename_scope() {
+    mount_of "$(readlink -f "${1%/*}/")"
+    stat -L -c %d "${1%/*}/"
+}
+
+# move_synced FROM TO: where it cannot rename, `mv` deletes the original before the copy is on disk.
+move_synced() {
+    if [ "$(rename_scope "$1")" = "$(rename_scope "$2")" ]; then
+        mv -f "$1" "$2" && sync_name "$2"
+    else
+        cp -a "$1" "$2" && sync_tree "$2" && rm -rf "$1"
+    fi
+}

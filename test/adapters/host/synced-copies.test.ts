@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { it } from "mocha";
+import { sha256Hex } from "../../../provider/basics/hash";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
+
+/** A disk that accepts writes, and reports an error when a file is synced. */
+const FAILING_SYNC = `mkdir -p /srv/disk
+cat >/run/fake/sync <<'EOT'
+#!/bin/sh
+echo 'sync: Input/output error' >&2; exit 1
+EOT
+chmod +x /run/fake/sync
+`;
+
+describeWithBothToolsets("a copy that cannot be synced to disk", () => {
+    it("does not get the name of an upload", () => {
+        const values = { TEMPORARY: "/srv/disk/.upload", FILE: "/srv/disk/file", MODE: "0600", OWNER: "0:0", NEW: "" };
+        const { exitCode, seen } = runInNamespace(
+            "upload-finish",
+            { ...values, SIZE: "3", SHA256: sha256Hex("new") },
+            `${FAILING_SYNC} printf new >/srv/disk/.upload`,
+            "ls -A /srv/disk",
+        );
+        assert.deepEqual([exitCode, seen], [1, []]);
+    });
+
+    it("does not replace a file", () => {
+        const values = { FILE: "/srv/disk/file", MODE: "0600", CONTENT: "", SIZE: "0" };
+        const prepare = `${FAILING_SYNC} echo old >/srv/disk/file`;
+        const { exitCode, seen } = runInNamespace("write-file", values, prepare, "cat /srv/disk/file");
+        assert.deepEqual([exitCode, seen], [1, ["old"]]);
+    });
+
+    it("does not replace the etcd data of a fenced controller", () => {
+        const member = "/var/lib/k0s/etcd/member";
+        const prepare = `${FAILING_SYNC} mount -t tmpfs tmpfs /srv/disk; mkdir -p ${member}; echo db >${member}/db`;
+        const values = { DATA_DIR: "/var/lib/k0s", DIRECTORY: "/srv/disk" };
+        const { exitCode, seen } = runInNamespace("fence", values, prepare, `cat ${member}/db || true`);
+        assert.deepEqual([exitCode, seen], [1, ["db"]]);
+    });
+
+    it("is not reported as the copy of a file that is about to be overwritten", () => {
+        const values = { FILES: "/srv/file", PRESERVE_DIR: "/srv/disk" };
+        const { exitCode, stdout } = runInNamespace("keep-copies", values, `${FAILING_SYNC} echo old >/srv/file`, "");
+        assert.deepEqual([exitCode, stdout], [1, ""]);
+    });
+});
