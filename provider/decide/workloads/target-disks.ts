@@ -4,6 +4,8 @@ import { formatCount, formatMiB } from "../../basics/text";
 import type { DirectoryFacts } from "../../model/drains/volume-moves";
 
 const VOLATILE_FILE_SYSTEMS = ["tmpfs", "ramfs"];
+/** These can be local or shared, or are shared without a network protocol. As `stat -f` names them. */
+const AMBIGUOUS_FILE_SYSTEMS = /^(fuse|v9fs|vboxsf|gfs|ocfs2)/;
 const FORMATS = { bytes: formatMiB, inodes: (count: number): string => formatCount(Math.ceil(count), "inode") };
 
 /** A volume's directory on both hosts. */
@@ -13,12 +15,20 @@ export interface Allocation {
     readonly target: DirectoryFacts;
 }
 
+/** True if other hosts may have the same files, although `isNetworkFileSystem` is false. */
+export function mayBeSharedFileSystem(type: string): boolean {
+    return AMBIGUOUS_FILE_SYSTEMS.test(type);
+}
+
 /** Why the copy would not last on the target's disk. A later mount would hide it, for example. */
 export function findWrongDisk({ path, source, target }: Allocation): string | undefined {
     if (target.missingMount !== undefined) return `${target.missingMount} is in /etc/fstab, but is not mounted`;
     if (source.isMountPoint && !target.isMountPoint)
         return `${path} is a mount point only on the old host: mount its disk, or bind-mount a directory there`;
     if (target.isReadOnly) return `${path} is on a read-only file system`;
+    // Discarding such a "copy" would delete the volume.
+    if ([source, target].every(({ content, fileSystem }) => content === "empty" && mayBeSharedFileSystem(fileSystem)))
+        return `${path} is on ${target.fileSystem}, and may be one directory on both hosts`;
     const isVolatile = ({ fileSystem }: DirectoryFacts): boolean => VOLATILE_FILE_SYSTEMS.includes(fileSystem);
     return isVolatile(target) && !isVolatile(source) ? `${path} is in memory, on ${target.fileSystem}` : undefined;
 }
