@@ -1,5 +1,5 @@
 #!/bin/bash
-# Manages test machines on a Linux host, as root. Each machine has its own systemd, sshd, network address and disk.
+# Manages test machines on a Linux host, as root. Each machine has its own systemd, sshd, network address and disk. All have one /mnt/shared.
 #   lab.sh base                 build the shared root file system (once, about 40 s)
 #   lab.sh network              create the network and the shared root file system, without a machine
 #   lab.sh up NAME ADDRESS      create a machine, or power it on after "kill", e.g. up c1 10.77.0.11 (2-5 s)
@@ -133,7 +133,7 @@ up() {
   locked base
   locked bridge
   [ -z "$LAB_BIN" ] || lower=$(locked binaries_layer):$lower
-  mkdir -p "$h"/{upper,work,root,data}
+  mkdir -p "$h"/{upper,work,root,data} "$LAB_DIR/shared"
   mountpoint -q "$h/root" || mount -t overlay overlay -o "lowerdir=$lower,upperdir=$h/upper,workdir=$h/work" "$h/root"
   printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n' "$addr" "$GATEWAY" > "$h/root/etc/systemd/network/10-host0.network"
   pod_network "$h/root" "$addr"
@@ -155,7 +155,7 @@ up() {
       echo "$BASHPID" > "$d/cgroup.procs"
     done
     exec setsid systemd-nspawn -q -M "$name" -D "$h/root" --boot --register=no --keep-unit --network-bridge="$BRIDGE" --hostname="$name" \
-      --bind="$h/data:/var/lib/k0s" --bind=/dev/kmsg --capability=all --system-call-filter='@mount @privileged @keyring bpf perf_event_open' \
+      --bind="$h/data:/var/lib/k0s" --bind="$LAB_DIR/shared:/mnt/shared" --bind=/dev/kmsg --capability=all --system-call-filter='@mount @privileged @keyring bpf perf_event_open' \
       >"$h/console.log" 2>&1 </dev/null ) &
   echo $! > "$h/pid"
   for _ in $(seq 100); do
@@ -219,6 +219,7 @@ down() {
     drop_cgroups "$n"
   done
   [ $# -eq 0 ] || return 0
+  rm -rf "$LAB_DIR/shared"
   bash "$(dirname "$0")/vm.sh" down
   ip link del "$BRIDGE" 2>/dev/null || true
 }
