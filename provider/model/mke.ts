@@ -26,7 +26,7 @@ export interface MkeConfigObject {
     readonly dataDir?: string;
     /** `spec.kubelet`, if present. Each of `extraArgs` has the form `--name=value`. */
     readonly kubelet?: { readonly rootDir: string | undefined; readonly extraArgs: readonly string[] };
-    /** `spec.backup.schedule`, if it is enabled. */
+    /** `spec.backup.schedule`, if it is enabled or has a path, where earlier archives may remain. */
     readonly backupSchedule?: BackupSchedule;
     /** The generation and version that MKE's operator has applied, if the status reports them. */
     readonly observedGeneration: number | undefined;

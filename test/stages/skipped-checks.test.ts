@@ -11,7 +11,7 @@ const fail = (): Promise<never> => Promise.reject(new TimeoutError({ stage: "rea
 describe("a check before a controller's removal whose read fails", () => {
     for (const [subject, check] of Object.entries({
         "hard-coded addresses": warnOfPinnedAddress,
-        "MKE's backups": warnOfScheduledBackups,
+        "MKE's backups": (operation: Operation) => warnOfScheduledBackups(operation, true),
     })) {
         it(`warns that it could not look for ${subject}`, async () => {
             const lines: string[] = [];

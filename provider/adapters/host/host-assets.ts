@@ -8,6 +8,8 @@ export interface HostAssets {
     statFiles(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]>;
     /** Lists files recursively. Returns an empty list if the directory does not exist. */
     listFiles(directory: string, deadline: Deadline): Promise<readonly string[]>;
+    /** The same files, each with its modification time in Unix seconds. */
+    listFileTimes(directory: string, deadline: Deadline): Promise<ReadonlyMap<string, number>>;
     /** Lists all files below the subdirectories whose names match a shell pattern. Follows no symlink below `directory`. */
     listTrees(directory: string, pattern: string, deadline: Deadline): Promise<readonly string[]>;
     /** Lists the images in the containerd of the running k0s. Fails if containerd is unreachable. */

@@ -45,6 +45,17 @@ export class SshHostAssets implements HostAssets {
         return splitOutputLines(output);
     }
 
+    async listFileTimes(directory: string, deadline: Deadline): Promise<ReadonlyMap<string, number>> {
+        const output = await this.run(
+            "list-files",
+            { DIRECTORY: directory, TIMES: "yes" },
+            `listing ${directory}`,
+            deadline,
+        );
+        const lines = output.toString().matchAll(/^(\d{1,11}) (\/.*)$/gm);
+        return new Map(lines.map(([, time, path = ""]) => [path, Number(time)]));
+    }
+
     async listTrees(directory: string, pattern: string, deadline: Deadline): Promise<readonly string[]> {
         const values = { DIRECTORY: directory, TREES: pattern };
         return splitOutputLines(await this.run("list-files", values, `listing ${directory}`, deadline));

@@ -161,7 +161,7 @@ function parseConfig(json: unknown): MkeConfigObject {
             dataDir: readDirectoryField(spec.object("providerSpecs").object("k0sProviderSpecs"), "k0sDataDir"),
         }),
         ...(spec.has("kubelet") && { kubelet: parseKubelet(spec.object("kubelet")) }),
-        ...(schedule.boolean("enabled") === true && {
+        ...((schedule.boolean("enabled") === true || schedule.has("path")) && {
             backupSchedule: {
                 path: readDirectoryField(schedule, "path"),
                 isLeaderOnly: schedule.string("replication") === "LeaderOnly",

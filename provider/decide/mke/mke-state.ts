@@ -53,7 +53,7 @@ export function describeBackupLoss(host: string, { path, isLeaderOnly }: BackupS
         : "Only controllers that existed at the time have copies";
     return formatMessage({
         what: `MKE's scheduled backups on ${host}${path === undefined ? "" : `, in ${path},`} are LOST with its disk`,
-        evidence: `They are not copied to new controllers. ${copies}.`,
+        evidence: `They cannot be copied ${path === undefined ? "without `spec.backup.schedule.path`" : "from this host"}. ${copies}.`,
         advice: "Copy them elsewhere before the machine is deleted.",
     });
 }

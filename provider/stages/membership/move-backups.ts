@@ -1,64 +1,115 @@
 /**
  * A backup on a controller is unencrypted, and holds the CA key and every Secret. So before a controller is erased, its
  * backups move to another one (safety.md 23), as do the etcd data and keys that a restore has preserved (safety.md 33).
- * Whatever cannot be moved stays, and causes a warning.
+ * MKE's scheduled backups are copied. Whatever cannot be transferred stays, and causes a warning.
  */
 import { posix } from "node:path";
 import type { Host } from "../../adapters/host";
-import type { FileFacts } from "../../adapters/host/host-assets";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { type MkeError, reasonOf, recover } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
-import { retryingTransfer } from "../../basics/retry";
-import { formatCount, formatMiB, shortList } from "../../basics/text";
-import { hasRoomForBackup, listBackupHeirs } from "../../decide/backups/backup-heirs";
+import { formatCount, shortList } from "../../basics/text";
+import { listBackupHeirs } from "../../decide/backups/backup-heirs";
+import { isMkeCopy, listExpiredMkeCopies, nameMkeCopies } from "../../decide/backups/mke-archives";
+import { isNetworkFileSystem } from "../../decide/workloads/volumes";
 import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
-import type { HostOperation } from "../operation";
+import { hasMke, type HostOperation } from "../operation";
 import { stage } from "../stage";
 import { BACKUP_DIRECTORY } from "./backup-archive";
+import { type Backup, ROOT, transferBackup } from "./transfer-backup";
 
 /** The names that backup.sh gives its files. Any other file in the directory is the user's. */
 const ARCHIVE = /^\d{8}T\d{6}Z-[^/]+-(before|after)-[a-z]+\.tar\.gz$/;
 const BUNDLE = /^bundles\/[0-9a-f]{64}\.tar$/;
-const LEFTOVER = /^\.(unfinished|outgoing|pulumi-mke-upload)-/;
+const LEFTOVER = /^\.(unfinished|outgoing|pulumi-mke-upload|pulumi-mke-probe)-/;
 /** The name that fence.sh gives its directory. */
 const FENCED = "????????T??????Z-etcd-??????";
-const ROOT = posix.dirname(BACKUP_DIRECTORY);
+/** MKE prunes its own directory. */
+const MKE_COPIES = `${BACKUP_DIRECTORY}/mke`;
 
 export const moveBackups = stage(
     "moving backups",
     ({ timeouts }) => timeouts.backup,
     async (operation: HostOperation, deadline: Deadline) => {
-        const { target, log } = operation;
-        const reasons = new Set<string>();
-        const onFailure = (error: MkeError): void => void reasons.add(reasonOf(error));
-        const kept = await bestEffort(moveAll(operation, reasons, deadline), onFailure);
-        if (kept?.length === 0) return;
-        const names = kept?.map((path) => posix.relative(ROOT, path)) ?? [];
-        log.warn(
-            formatMessage({
-                what: `backups with the cluster's keys stay in ${target.address}:${ROOT}`,
-                evidence: [...(names.length > 0 ? [`not moved: ${shortList(names)}`] : []), ...reasons],
-                advice: "Copy those that you need, and delete the directory before you hand the machine over.",
-            }),
-        );
+        const { address } = operation.target;
+        const own = {
+            what: `backups with the cluster's keys stay in ${address}:${ROOT}`,
+            advice: "Copy those that you need, and delete the directory before you hand the machine over.",
+        };
+        await transferOrWarn(operation, listOwnBackups, own, deadline);
+        const scheduled = {
+            what: `MKE's scheduled backups on ${address} are LOST with its disk`,
+            advice: "Copy them elsewhere before the machine is deleted.",
+        };
+        if (hasMke(operation)) await transferOrWarn(operation, listMkeBackups, scheduled, deadline);
     },
 );
 
-/** Returns the paths that are still on the host, and adds the causes to `reasons`. */
-async function moveAll(operation: HostOperation, reasons: Set<string>, deadline: Deadline): Promise<string[]> {
-    const { target, peers, log } = operation;
+async function transferOrWarn(
+    operation: HostOperation,
+    list: (operation: HostOperation, deadline: Deadline) => Promise<Backup[]>,
+    warning: { readonly what: string; readonly advice: string },
+    deadline: Deadline,
+): Promise<void> {
+    const reasons = new Set<string>();
+    const kept = await bestEffort(
+        list(operation, deadline).then((backups) => transferAll(operation, backups, reasons, deadline)),
+        (error: MkeError) => void reasons.add(reasonOf(error)),
+    );
+    if (kept?.length === 0) return;
+    const names = kept?.map(({ path }) => path.replace(`${ROOT}/`, "")) ?? [];
+    const evidence = [...(names.length > 0 ? [`not moved: ${shortList(names)}`] : []), ...reasons];
+    operation.log.warn(formatMessage({ ...warning, evidence }));
+}
+
+async function listOwnBackups({ target }: HostOperation, deadline: Deadline): Promise<Backup[]> {
     const paths = await target.assets.listFiles(BACKUP_DIRECTORY, deadline);
     const select = (name: RegExp): string[] =>
         paths.filter((path) => name.test(posix.relative(BACKUP_DIRECTORY, path)));
     if (select(LEFTOVER).length > 0) await target.removeFiles(select(LEFTOVER), deadline);
     const fenced = await target.assets.listTrees(PRESERVE_DIRECTORY, FENCED, deadline);
     // The bundles come last, because they hold no keys, and are far larger.
-    const allPaths = [...select(ARCHIVE), ...fenced, ...select(BUNDLE)];
-    if (allPaths.length === 0) return [];
-    const files = await target.assets.statFiles(allPaths, deadline);
-    const remaining = new Set(allPaths.map(backupOf));
+    const allPaths = [...select(ARCHIVE), ...select(/^mke\//).filter(isMkeCopy), ...fenced, ...select(BUNDLE)];
+    return describeLocalBackups(target, allPaths, deadline);
+}
+
+async function listMkeBackups({ cluster, target, nodeName }: HostOperation, deadline: Deadline): Promise<Backup[]> {
+    const directory = (await cluster.kube.mke.config())?.backupSchedule?.path;
+    if (directory === undefined) return [];
+    const names = nameMkeCopies(await target.assets.listFileTimes(directory, deadline), nodeName);
+    const backups = await describeLocalBackups(target, [...names.keys()], deadline);
+    return backups.map((backup) => ({ ...backup, copyPath: `${MKE_COPIES}/${names.get(backup.path)}` }));
+}
+
+/** Omits backups on a network mount, which outlast the machine. */
+async function describeLocalBackups(host: Host, paths: readonly string[], deadline: Deadline): Promise<Backup[]> {
+    const backups: Backup[] = [];
+    for (const [path, parts] of Map.groupBy(paths, backupOf)) {
+        const fileSystem = await host.volumes.fileSystemOf(path, deadline);
+        if (isNetworkFileSystem(fileSystem)) continue;
+        // MKE may have pruned an archive since it was listed.
+        const files = (await host.assets.statFiles(parts, deadline)).filter(({ kind }) => kind === "file");
+        if (files.length > 0) backups.push({ path, files, fileSystem });
+    }
+    return backups;
+}
+
+/** The file itself, or the preserved directory that it belongs to. */
+function backupOf(path: string): string {
+    const [name = ""] = posix.relative(PRESERVE_DIRECTORY, path).split("/");
+    return name === ".." ? path : posix.join(PRESERVE_DIRECTORY, name);
+}
+
+/** Returns the backups that no other controller has taken, and adds the causes to `reasons`. */
+async function transferAll(
+    operation: HostOperation,
+    backups: readonly Backup[],
+    reasons: Set<string>,
+    deadline: Deadline,
+): Promise<Backup[]> {
+    const { target, peers, log } = operation;
+    const remaining = new Set(backups);
     const heirs = listBackupHeirs({ ...operation, owner: operation.inputs.owner, departures: operation.departures() });
     if (heirs.length === 0) reasons.add("no other controller is healthy");
     for (const member of heirs) {
@@ -68,64 +119,24 @@ async function moveAll(operation: HostOperation, reasons: Set<string>, deadline:
             reasons.add(`${member.name} cannot be reached over SSH`);
             continue;
         }
-        const countBefore = remaining.size;
+        const counts = { moved: 0, copied: 0, shared: 0 };
         for (const backup of remaining) {
-            const parts = files.filter(({ path }) => backupOf(path) === backup);
-            const obstacle = await recover(moveFiles(parts, target, heir, deadline), "any", reasonOf);
-            if (obstacle === undefined) remaining.delete(backup);
-            else reasons.add(obstacle);
+            const transfer = transferBackup(backup, target, heir, deadline);
+            const result = await recover(transfer, "any", (error) => ({ obstacle: reasonOf(error) }));
+            if (typeof result === "object") reasons.add(result.obstacle);
+            else if (remaining.delete(backup)) counts[result] += 1;
         }
-        const count = countBefore - remaining.size;
-        if (count > 0) log.line(`moved ${formatCount(count, "backup file")} to ${heir.address}:${ROOT}`);
+        const { moved, copied, shared } = counts;
+        if (moved > 0) log.line(`moved ${formatCount(moved, "backup file")} to ${heir.address}:${ROOT}`);
+        if (copied > 0) log.line(`copied ${formatCount(copied, "MKE backup")} to ${heir.address}:${MKE_COPIES}`);
+        if (shared > 0) log.line(`left ${formatCount(shared, "backup file")} on storage that ${heir.address} shares`);
+        // The next transfer repeats a retention that fails.
+        if (moved + copied > 0 && hasMke(operation)) await bestEffort(pruneMkeCopies(heir, deadline));
     }
     return [...remaining];
 }
 
-/** The file itself, or the preserved directory that it belongs to, which must not be split between two hosts. */
-function backupOf(path: string): string {
-    const [name = ""] = posix.relative(PRESERVE_DIRECTORY, path).split("/");
-    return name === ".." ? path : posix.join(PRESERVE_DIRECTORY, name);
-}
-
-/** Deletes the originals once all are copied. Returns the reason if one does not fit. */
-async function moveFiles(
-    files: readonly FileFacts[],
-    source: Host,
-    heir: Host,
-    deadline: Deadline,
-): Promise<string | undefined> {
-    for (const file of files) {
-        const obstacle = await copyFile(file, source, heir, deadline);
-        if (obstacle !== undefined) return obstacle;
-    }
-    await source.removeFiles(
-        files.map(({ path }) => path),
-        deadline,
-    );
-    return undefined;
-}
-
-/** An interrupted removal may have made the copy already. */
-async function copyFile(file: FileFacts, source: Host, heir: Host, deadline: Deadline): Promise<string | undefined> {
-    const { path, sha256 = "", sizeAndMtime = "" } = file;
-    const size = Number.parseInt(sizeAndMtime, 10);
-    const copy = async (): Promise<void> => {
-        const { content } = await source.openFile(path, deadline);
-        // The upload gets its name only if its checksum matches.
-        await heir
-            .putFile({ path, mode: 0o600, user: "0", group: "0", isNew: true }, content, { size, sha256 }, deadline)
-            .finally(() => content.destroy());
-    };
-    if ((await heir.sha256(path, deadline)) !== sha256) {
-        const names = posix.relative(ROOT, path).split("/");
-        const directories = names.map((_, depth) => posix.join(ROOT, ...names.slice(0, depth)));
-        await heir.assets.makeDirectories(
-            directories.map((directory) => ({ path: directory, mode: 0o700 })),
-            deadline,
-        );
-        const disk = await heir.volumes.describe({ path: directories[1] ?? ROOT, claimUid: "" }, deadline);
-        if (!hasRoomForBackup(disk, size)) return `${heir.address} has only ${formatMiB(disk.bytes.free)} free`;
-        await retryingTransfer(deadline, copy);
-    }
-    return undefined;
+async function pruneMkeCopies(host: Host, deadline: Deadline): Promise<void> {
+    const expired = listExpiredMkeCopies(await host.assets.listFiles(MKE_COPIES, deadline));
+    if (expired.length > 0) await host.removeFiles(expired, deadline);
 }

@@ -53,8 +53,10 @@ async function isDefragmenting({ target, log }: HostOperation): Promise<boolean>
     });
 }
 
-export async function warnOfScheduledBackups({ cluster, inputs, log }: Operation): Promise<void> {
+/** Warns of those that move-backups.ts cannot copy. */
+export async function warnOfScheduledBackups({ cluster, inputs, log }: Operation, hasHost: boolean): Promise<void> {
     const { backupSchedule } =
         (await checkOrWarn(log, "whether this host holds MKE's backups", cluster.kube.mke.config())) ?? {};
-    if (backupSchedule !== undefined) log.warn(describeBackupLoss(inputs.host, backupSchedule));
+    if (backupSchedule !== undefined && (!hasHost || backupSchedule.path === undefined))
+        log.warn(describeBackupLoss(inputs.host, backupSchedule));
 }

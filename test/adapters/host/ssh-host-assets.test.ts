@@ -10,6 +10,7 @@ import {
     rmSync,
     statSync,
     symlinkSync,
+    utimesSync,
     writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -81,6 +82,9 @@ describe("files with owners over a real sshd", () => {
             join(directory, "certs.d/b"),
         ]);
         assert.deepEqual(await assets.listFiles(join(directory, "none"), soon()), []);
+        utimesSync(join(directory, "certs.d/b"), 1, 1700);
+        const times = await assets.listFileTimes(directory, soon());
+        assert.deepEqual([times.size, times.get(join(directory, "certs.d/b"))], [2, 1700]);
     });
 
     it("are listed at any depth below the matching directories, but not through a symlink", async () => {

@@ -126,23 +126,6 @@ describeScenes("MKE's own records and services", __filename, [
             assert.equal(entryOf(scene, mke.hosts, "w1").installFlags, undefined);
         },
     },
-    {
-        title: "the preview warns of the scheduled backups on each controller that is replaced",
-        start: THREE,
-        async play(scene) {
-            const mke = await installMke(scene, "c1 c2 c3");
-            const previewWith = async (schedule: object, changes: object): Promise<string> => {
-                mke.edit((spec) => (spec["backup"] = { schedule }));
-                await scene.wait(30);
-                assert.equal(await scene.preview(changes), "");
-                return scene.warnings;
-            };
-            const warnings = await previewWith({ enabled: true, path: "/backups" }, { cp: "c4 c5 c6" });
-            assert.equal(warnings.match(/scheduled backups on \S+, in \/backups, are LOST/g)?.length, 3);
-            assert.doesNotMatch(await previewWith({ enabled: false }, { cp: "c4 c5 c6" }), /scheduled backups/);
-            assert.doesNotMatch(await previewWith({ enabled: true }, { pools: { pool: "w2" } }), /scheduled backups/);
-        },
-    },
     ...Object.entries({
         removal: { cp: "c1 c2 c4" },
         restart: { plane: { restartTriggers: ["1"] } },

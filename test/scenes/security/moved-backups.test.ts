@@ -4,6 +4,7 @@ import { PRESERVE_DIRECTORY } from "../../../provider/model/machine/directory-en
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
+import { shareDirectory } from "../../world/sim/model/shared-directory";
 
 const START = { cp: "c1 c2 c3", role: "controller" } as const;
 const UPGRADE = "20200101T000000Z-c1-before-upgrade.tar.gz";
@@ -52,7 +53,7 @@ describeScenes("the backups of an erased controller", __filename, [
             const all = { backup: { skip: true } };
             await scene.up({ all });
             plant(scene, "c3");
-            sim.getHost("c1").volumes.set("/var/lib/pulumi-mke", 500);
+            for (const path of ["/var/lib/pulumi-mke", BACKUP_DIRECTORY]) sim.getHost("c1").volumes.set(path, 500);
             await scene.up({ all, cp: "c1 c2" });
             assert.deepEqual(backupsOn(scene, "c1", "c3"), []);
             assertHasPlanted(scene, "c2");
@@ -107,6 +108,49 @@ describeScenes("the backups of an erased controller", __filename, [
             await scene.up({ cp: "c1 c2" });
             assert.deepEqual(backupsOn(scene, "c3"), []);
             assertHasPlanted(scene, "c1");
+        },
+    },
+    {
+        title: "are not deleted on the evidence of a copy that this run has not written",
+        start: START,
+        async play(scene) {
+            for (const name of ["c1", "c2", "c3"]) plant(scene, name);
+            for (const name of ["c1", "c2"])
+                scene.sim.getHost(name).failingScripts.set("upload-finish", "sync: Input/output error");
+            await scene.up({ cp: "c1 c2" });
+            assertHasPlanted(scene, "c3");
+            assert.match(scene.warnings, /backups with the cluster's keys stay in /);
+        },
+    },
+    ...Object.entries({
+        "an NFS export that all controllers mount": { names: ["c1", "c2", "c3", "c4"], isNetworkMount: true },
+        "an NFS export that no other controller mounts": { names: ["c3"], isNetworkMount: true },
+        "shared storage that looks like a local disk": { names: ["c1", "c2", "c3", "c4"], isNetworkMount: false },
+    }).map(([storage, { names, isNetworkMount }]) => ({
+        title: `stay on ${storage}`,
+        start: START,
+        async play(scene: Scene) {
+            const hosts = names.map((name) => scene.sim.getHost(name));
+            const files = shareDirectory(hosts, BACKUP_DIRECTORY, isNetworkMount);
+            plant(scene, "c3");
+            await scene.up({ cp: "c1 c2 c3=c4" });
+            assert.deepEqual(scene.erased, ["c3"]);
+            assertHasPlanted(scene, "c3");
+            assert.ok(!files.list(BACKUP_DIRECTORY).some((name) => name.startsWith(".")));
+            assert.doesNotMatch(`${scene.warnings}${scene.log.join("\n")}`, /keys stay|moved \d+ backup/);
+        },
+    })),
+    {
+        title: "stay with a warning if that controller exports them to the others",
+        start: START,
+        async play(scene) {
+            const hosts = ["c1", "c2", "c3"].map((name) => scene.sim.getHost(name));
+            shareDirectory(hosts, BACKUP_DIRECTORY, true);
+            scene.sim.getHost("c3").networkMounts.pop();
+            plant(scene, "c3");
+            await scene.up({ cp: "c1 c2" });
+            assertHasPlanted(scene, "c3");
+            assert.match(scene.warnings, /keys stay in [^]*mounts \S+ from this host/);
         },
     },
     {

@@ -1,8 +1,10 @@
 /** Generates a running cluster with a random size, k0s version, network and configuration. */
 import { membershipProtocolOf } from "../../../provider/decide/etcd/membership-protocol";
 import type { RawObject } from "../../../provider/model/raw-object";
+import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION, type Simulation } from "../sim";
 import { hostEntry, SimMke } from "../sim/mke";
+import { shareDirectory } from "../sim/model/shared-directory";
 import { type Report, runTrial, type Trial, type TrialOptions } from "./driver";
 import { clusterInvariants } from "./invariants/cluster";
 import { FOREIGN_HOST } from "./invariants/preservation";
@@ -41,6 +43,8 @@ const MANY_WORKERS = 20;
  * v1.35.2 shuts it down first (see docs/development/observed.md 11).
  */
 const OLDER_VERSIONS = ["v1.34.3+k0s.0", "v1.35.2+k0s.0"];
+/** The type that the controllers' common backup directory has, if they share one. */
+const SHARED_BACKUPS = ["nfs", "disk"];
 const MAX_CONTROLLERS = 7;
 const DEFAULT_SPARES = 2;
 const MAX_SKEW_SECONDS = 3600;
@@ -85,11 +89,12 @@ function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: C
         clockSkew: random.chance(0.3) ? Math.round((random.next() * 2 - 1) * MAX_SKEW_SECONDS) : 0,
         // Each new Node is briefly NotReady about a minute after it registers, as real Nodes are.
         flapNewNodes: random.chance(0.5),
-        hasBackups: request.backups === true || random.chance(0.2),
+        hasBackups: request.backups !== undefined || random.chance(0.2),
     };
-    // The remaining traits follow from the seed itself, and recur every 6, 8 and 9 seeds.
+    // The remaining traits follow from the seed itself, and recur every 5, 6, 8 and 9 seeds.
     return {
         ...drawn,
+        sharedBackups: request.backups === "shared" ? "disk" : SHARED_BACKUPS[seed % 5],
         hasOwnPort: seed % 6 === 5,
         isDualStack: !drawn.isIPv6 && seed % 8 === 7,
         usesDns: !drawn.hasMke && seed % 9 === 4,
@@ -149,6 +154,11 @@ function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, su
     if (traits.hasMke) {
         const entries = members.map((name) => hostEntry(sim.getHost(name).address));
         new SimMke(sim.cluster, [...entries, hostEntry(FOREIGN_HOST, "worker")]);
+    }
+    if (traits.sharedBackups !== undefined) {
+        const hosts = controllers.map((name) => sim.getHost(name));
+        const storage = shareDirectory(hosts, BACKUP_DIRECTORY, traits.sharedBackups === "nfs");
+        storage.write(`${BACKUP_DIRECTORY}/20200101T000000Z-c1-before-upgrade.tar.gz`, "archive", 0o600);
     }
     const controllerInputs = {
         role,

@@ -8,7 +8,7 @@ export interface Focus {
     readonly controllers?: number;
     readonly workers?: number;
     readonly stacks?: 2;
-    readonly backups?: true;
+    readonly backups?: true | "shared";
     /** The edit that `--mode faults` chooses most of the time. */
     readonly change?: Change;
     /** Selects by title the faults to inject into machines and the cluster (see `faults/`). Default: no faults. */
@@ -289,6 +289,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             replace("adapters/host/backup-script", "SPARE: protectedArchive", 'SPARE: ""'),
         ],
         focus: { ...REMOVALS, change: "add", backups: true },
+    },
+    {
+        title: "a shared backup is taken for its own copy",
+        patches: [stub("stages/membership/transfer-backup", "isSameDirectory", "return false;")],
+        focus: { ...REMOVALS, backups: "shared" },
     },
     {
         title: "a delete resets a host that the program lists",

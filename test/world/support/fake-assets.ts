@@ -44,6 +44,7 @@ export function fakeAssets(
         // The real method also lists at most two levels.
         listFiles: async (directory) =>
             filesUnder(directory).filter((path) => path.slice(directory.length + 1).split("/").length <= 2),
+        listFileTimes: async () => new Map(),
         listTrees: async () => [],
         listImages: async (_k0s, paths) => ({ names: [], importedBundles: paths.filter((path) => files.has(path)) }),
         criStatus: async () => "loaded",

@@ -37,7 +37,8 @@ export const MANAGED_FILE_SCRIPTS = {
                 .flatMap((path) => filesBelow(files, path));
         return paths
             .flatMap((path) => (files.isDirectory(path) ? pathsIn(files, path) : [path]))
-            .filter((path) => files.isFile(path));
+            .filter((path) => files.isFile(path))
+            .map((path) => (args.all["TIMES"] ? `${files.sizeAndMtime(path).split(" ")[1]} ${path}` : path));
     },
 
     /**

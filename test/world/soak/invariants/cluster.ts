@@ -67,7 +67,7 @@ function checkForeignHost(event: SimEvent, checker: Checker): void {
 function isBackupCopy({ detail, values }: SimEvent): boolean {
     const path = values?.["FILE"] ?? values?.["FILES"] ?? detail;
     if (detail === "make-directories") return values?.["DIRECTORIES"]?.includes(BACKUP_DIRECTORY) === true;
-    return /^(upload-|take |remove-files)/.test(detail) && path.includes(`${BACKUP_DIRECTORY}/`);
+    return /^(upload-|take |write-file|remove-files)/.test(detail) && path.includes(`${BACKUP_DIRECTORY}/`);
 }
 
 /** A controller that serves a second cluster must not be changed, unless it was stopped or has rejoined. */

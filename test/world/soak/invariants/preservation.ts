@@ -1,5 +1,4 @@
 /** The invariants that protect what the provider does not own: manual changes, other MkeConfig hosts and backups. */
-import { posix } from "node:path";
 import { BACKUP_DIRECTORY } from "../../../../provider/stages/membership/backup-archive";
 import { RESOURCES, type SimHost } from "../../sim";
 import { MKE_CONFIGS } from "../../sim/mke";
@@ -45,32 +44,34 @@ export function manualChangesStay(checker: Checker): Invariant {
     };
 }
 
+/** Only retention removes an archive's last copy. The disks of replaced machines still count, because a fault took them. */
 export function backupsStay(checker: Checker): Invariant {
-    /** `seen` holds every archive that the directory has ever had. */
-    const disks = new Map<Disk, { readonly host: SimHost; readonly directory: string; readonly seen: Set<string> }>();
-    const moved = new Set<string>();
+    const disks = new Set<Disk>();
+    let earlier = new Map<Disk, string[]>();
     const check = (): void => {
-        for (const [disk, { host, directory, seen }] of disks) {
-            if (host.files !== disk) continue;
-            const archives = disk.list(directory).filter((name) => name.endsWith(".tar.gz"));
-            for (const name of archives) seen.add(name);
-            // A removal has moved these, and the other controller prunes them as its own.
-            for (const name of moved) if (!archives.includes(name)) seen.delete(name);
-            const expected = Math.min(seen.size, RETAINED_BACKUPS);
-            if (archives.length < expected)
-                checker.report(`only ${archives.length} of the last ${expected} backups remain on ${host.name}`);
-        }
+        for (const { files } of checker.sim.hosts) if (files.isDirectory(BACKUP_DIRECTORY)) disks.add(files);
+        const current = new Map(disks.values().map((disk) => [disk, listArchives(disk)]));
+        const existing = new Set([...current.values()].flat());
+        for (const [disk, names] of earlier)
+            for (const name of names)
+                if (!existing.has(name) && !hasExpired(name, current.get(disk) ?? []))
+                    checker.report(`the last copy of the backup ${name} was deleted, and not by retention`);
+        earlier = current;
     };
     return {
-        onEvent({ kind, detail, host: name = "", values }) {
-            const file = values?.["FILE"] ?? "";
-            if (detail === "upload-finish" && file.startsWith(`${BACKUP_DIRECTORY}/`)) moved.add(posix.basename(file));
-            if (kind !== "program" || detail !== "backup") return;
-            const host = checker.sim.getHost(name);
-            const seen = disks.get(host.files)?.seen ?? new Set();
-            disks.set(host.files, { host, directory: values?.["DIRECTORY"] ?? "", seen });
-            check();
+        onEvent({ kind }) {
+            if (kind === "program") check();
         },
         afterCommand: check,
     };
+}
+
+function listArchives(disk: Disk): string[] {
+    return disk.list(BACKUP_DIRECTORY).filter((name) => name.endsWith(".tar.gz"));
+}
+
+/** Retention keeps the archive that was just written, whatever its time, the newest others, and those before upgrades. */
+function hasExpired(name: string, remaining: readonly string[]): boolean {
+    const newer = remaining.filter((other) => other > name);
+    return !name.includes("-upgrade.") && remaining.length >= RETAINED_BACKUPS && newer.length >= RETAINED_BACKUPS - 1;
 }
