@@ -7,6 +7,7 @@
  *         drain: { rules: [{ namespace: "shop", volumes: "move" }] }
  *     Or keep this node.
  */
+import { formatList, MAX_ITEMS, shortList } from "./text";
 
 /**
  * A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the
@@ -35,13 +36,13 @@ export interface Message {
 }
 
 export function formatMessage({ what, evidence, advice }: Message): string {
-    return [what, ...indented(evidence, 2), ...splitLines(advice)].join("\n");
+    return [what, ...indented(formatList(splitLines(evidence), "\n"), 2), ...splitLines(advice)].join("\n");
 }
 
 /** Several problems as one `what`: the first is the summary, and each other has a line of evidence. */
 export function formatProblems([first = "", ...others]: readonly string[]): string {
     const what = others.length === 0 ? first : withSummarySuffix(first, ` (and ${others.length} more)`);
-    return formatMessage({ what, evidence: others });
+    return formatMessage({ what, evidence: shortList(others, MAX_ITEMS - 1, "\n") });
 }
 
 /** One way on, followed by the inputs or commands that the user pastes. */

@@ -2,6 +2,8 @@
 import { stripVTControlCharacters } from "node:util";
 
 const ITEMS_SHOWN = 5;
+/** No message lists more, except inputs to paste. */
+export const MAX_ITEMS = 20;
 
 /** In an error message, the first line is the summary, without the output of remote commands. */
 export function firstLine(text: string): string {
@@ -19,7 +21,12 @@ export function shortList(items: readonly string[], maxItems = ITEMS_SHOWN, sepa
     return [...items.slice(0, maxItems), ...(omittedCount > 0 ? [`${omittedCount} more`] : [])].join(separator);
 }
 
-/** The same with one item on each line, for the evidence of a message. */
+/** A list that is complete unless it exceeds `MAX_ITEMS`. Use it in place of `join` for any list that can grow. */
+export function formatList(items: readonly string[], separator = ", "): string {
+    return shortList(items, MAX_ITEMS, separator);
+}
+
+/** A `shortList` with one item on each line, for the evidence of a message. */
 export function shortLines(items: readonly string[]): string {
     return shortList(items, ITEMS_SHOWN, "\n");
 }

@@ -2,6 +2,7 @@
  * The only file that knows the sentences of drift. It renders an entry when it is shown or stored, and parses the
  * sentences of the stored output `drift`, which are all that the state has of an entry.
  */
+import { formatList } from "../basics/text";
 import { type Drift, type DriftKind, needsRebuild, valuesOf } from "./drift";
 import { IMPACTS } from "./rollout/impact";
 
@@ -105,9 +106,9 @@ export function describeDrift(drift: Drift): string {
     return (wordings.find(fits) ?? wordings[0]).replace(PLACEHOLDER, (_, name: string) => values[name] ?? "");
 }
 
-/** All sentences in one line, as in the output `state`. */
+/** The sentences in one line, as in the output `state`. */
 export function summarizeDrift(drift: readonly Drift[]): string {
-    return (needsRebuild(drift) ? REBUILD_PREFIXES[0] : "") + drift.map(describeDrift).join("; ");
+    return (needsRebuild(drift) ? REBUILD_PREFIXES[0] : "") + formatList(drift.map(describeDrift), "; ");
 }
 
 /** Marks the sentence of an entry of `ObservedOutputs.reported`, for display and in the state. */

@@ -7,6 +7,7 @@ import { adviceToPaste } from "../basics/message";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, waitFor, type WaitOptions } from "../basics/deadline";
 import { type Effect, isFailure, type MkeError, reasonOf, recover } from "../basics/errors";
+import { formatList } from "../basics/text";
 import { describeAttachmentError, isControllerOf, selectFailedAttachments } from "../decide/workloads/attached-volumes";
 import { MOUNT_ATTEMPT_MS, selectCandidates, servingPods } from "../decide/workloads/put-back";
 import { describePod } from "../decide/workloads/recovery";
@@ -160,7 +161,7 @@ const putBack = loggedStage(
                     workloads = await reader.observe(workloads);
                     const pending = workloads.filter((workload) => !isDone(workload)).map(workloadName);
                     const isOver = pending.length === 0 || options.deadline.expired;
-                    return isOver ? { done: undefined } : { pendingReason: pending.join(", ") };
+                    return isOver ? { done: undefined } : { pendingReason: formatList(pending) };
                 },
             });
 

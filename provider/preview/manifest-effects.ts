@@ -1,4 +1,4 @@
-import { shortList } from "../basics/text";
+import { formatList, shortList } from "../basics/text";
 import { manifestsAmong } from "../model/machine/manifest-files";
 import { asKnownString, containsUnknown, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { NodeOutputs } from "../state/outputs";
@@ -28,7 +28,7 @@ export function manifestEditOf(old: NodeOutputs, news: RawObject): ManifestEdit 
 export function describeManifestEffects(old: NodeOutputs, news: RawObject): string[] {
     const { dropped, edited } = manifestEditOf(old, news);
     return [
-        dropped.length > 0 && `k0s DELETES the objects of ${dropped.join(", ")}, ${DELETION_EXCEPTION}`,
+        dropped.length > 0 && `k0s DELETES the objects of ${formatList(dropped)}, ${DELETION_EXCEPTION}`,
         edited.length > 0 && `k0s deletes any object that the edit removes from ${shortList(edited)}`,
     ].filter((text) => text !== false);
 }

@@ -25,6 +25,13 @@ describe("the shape of a message", () => {
         ]);
     });
 
+    it("lists at most 20 lines of evidence or problems, but everything to paste", () => {
+        const items = Array.from({ length: 30 }, (_, index) => `item${index}`);
+        const message = formatMessage({ what: "many", evidence: items, advice: adviceToPaste("Add:", items) });
+        assert.match(message, /^many\n( {2}item\d+\n){20} {2}10 more\nAdd:(\n {4}item\d+){30}$/);
+        assert.match(formatProblems(items), /^item0 \(and 29 more\)\n( {2}item\d+\n){19} {2}10 more$/);
+    });
+
     it("prints a summary as its author wrote it, in errors, warnings and quotations", () => {
         const what = `${CLAUSE}: ${CLAUSE}`;
         const error = new RefusedError({ stage: "leaving", host: "10.0.0.1", what, advice: ["Wait.", "Or repair."] });

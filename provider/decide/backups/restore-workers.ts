@@ -6,6 +6,7 @@
  * `SurveyedNode`. A host that could be inspected over SSH is also a `ReachableNode`.
  */
 import { formatMessage } from "../../basics/message";
+import { formatList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
 import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
@@ -86,7 +87,7 @@ export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): s
     if (hostsMissingFromBackup.length > 0) {
         warnings.push(
             formatMessage({
-                what: `the backup has no Node for ${hostsMissingFromBackup.join(", ")}`,
+                what: `the backup has no Node for ${formatList(hostsMissingFromBackup)}`,
                 advice: "They register again, and the pods that run on them are stopped.",
             }),
         );

@@ -9,6 +9,7 @@
  * controller in the place of the "joining node".
  */
 import { adviceText } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import { permitRemovalAdvice } from "../../model/waivers";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
@@ -320,6 +321,6 @@ export function removeUnreachableAdvice(
     { removeUnreachableHosts }: Pick<ReplacementContext, "removeUnreachableHosts">,
 ): string {
     const hosts = nodes.map(({ host }) => host);
-    const purpose = `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, or if they were erased`;
+    const purpose = `If the program no longer has ${formatList(hosts)} and the machines are gone for good, or if they were erased`;
     return permitRemovalAdvice(purpose, [...removeUnreachableHosts, ...hosts]);
 }

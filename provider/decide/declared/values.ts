@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { adviceText } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
-import { deepPrintable, shortList } from "../../basics/text";
+import { formatList, deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import type { Drift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
@@ -59,8 +59,6 @@ const OUTCOMES: Readonly<Record<Case, Readonly<Record<Occasion, Outcome>>>> = {
     blocked: { repair: "report", edit: "restore", unannounced: "report" },
     restorable: { repair: "restore", edit: "restore", unannounced: "postpone" },
 };
-
-const MAX_NAMES_SHOWN = 20;
 
 /** `previous` holds the inputs of the last successful run. `mayRestart`: the node's `diff` has announced a restart. */
 export function decideValueDrift(facts: NodeFacts, previous: NodeInputs, mayRestart = true): ValueDrift {
@@ -134,7 +132,7 @@ export function lackingValuesWarning(facts: NodeFacts, lacking: readonly string[
     if (names.length === 0) return undefined;
     return formatMessage({
         what: "the node was adopted as it was, and keeps its own values instead of the program's",
-        evidence: shortList(names, MAX_NAMES_SHOWN),
+        evidence: formatList(names),
         advice: [...groupByAdvice(facts, names).keys()],
     });
 }
@@ -149,7 +147,7 @@ function lackingValuesDrift(facts: NodeFacts, previous: NodeInputs, lacking: rea
     const groups = groupByAdvice(facts, [...lacking, ...(setsTaints ? [] : listLackingTaints(facts))]);
     return [...groups].map(([advice, names]) => ({
         kind: "never-had",
-        subject: shortList(names, MAX_NAMES_SHOWN),
+        subject: formatList(names),
         advice: advice.replaceAll("\n", " "),
     }));
 }

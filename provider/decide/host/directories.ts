@@ -3,6 +3,7 @@
  * (safety.md 15). These checks keep a reset away from the wrong directories and from other applications' files.
  */
 import { adviceText } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import type { Directories } from "../../model/host";
 import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
@@ -68,8 +69,9 @@ export function describeCustomEtcdDir({ etcdDatabase, etcdDirectories }: DataFac
 export function describeForeignContent({ data }: HostFacts): string[] {
     const { dir, foreignEntries, foreignKubeletEntries } = data;
     const descriptions: string[] = [];
-    if (foreignEntries.length > 0) descriptions.push(`${dir} holds ${foreignEntries.join(", ")}`);
-    if (foreignKubeletEntries.length > 0) descriptions.push(`kubeletRootDir holds ${foreignKubeletEntries.join(", ")}`);
+    if (foreignEntries.length > 0) descriptions.push(`${dir} holds ${formatList(foreignEntries)}`);
+    if (foreignKubeletEntries.length > 0)
+        descriptions.push(`kubeletRootDir holds ${formatList(foreignKubeletEntries)}`);
     return descriptions;
 }
 
@@ -94,7 +96,7 @@ export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefin
     if (isConfirmed || foreignKubeletEntries.length === 0) return undefined;
     const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";
     return {
-        ...refuse(what, [`kubeletRootDir holds ${foreignKubeletEntries.join(", ")}`], "directories"),
+        ...refuse(what, [`kubeletRootDir holds ${formatList(foreignKubeletEntries)}`], "directories"),
         advice: "Move these files out of the directory, then run again.",
     };
 }

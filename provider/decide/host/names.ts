@@ -1,3 +1,4 @@
+import { formatList } from "../../basics/text";
 import type { HostFacts } from "../../model/host";
 import { hostnameOverride, nodeIps } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
@@ -97,7 +98,7 @@ export function selectPeerAddress(
         const input = inputs.privateAddress === undefined ? "--node-ip" : "privateAddress";
         return {
             ok: false,
-            reason: `${input} ${missing} is not an address of the machine, which has ${hostAddresses.join(", ") || "none"}`,
+            reason: `${input} ${missing} is not an address of the machine, which has ${formatList(hostAddresses) || "none"}`,
         };
     }
     const ofFamily = hostAddresses.filter((address) => clusterAddresses.some((other) => isSameFamily(address, other)));
@@ -113,7 +114,7 @@ export function selectPeerAddress(
     return {
         ok: false,
         reason:
-            `${host.address} is not one of the machine's addresses${family} (${candidates.join(", ")}): set privateAddress ` +
+            `${host.address} is not one of the machine's addresses${family} (${formatList(candidates)}): set privateAddress ` +
             "to the one to use",
     };
 }

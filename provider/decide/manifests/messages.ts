@@ -3,7 +3,7 @@ import { adviceToPaste, formatMessage } from "../../basics/message";
 import { documentPath } from "../../basics/docs-path";
 import type { ErrorDetails } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { formatCount, shortLines, shortList } from "../../basics/text";
+import { formatCount, formatList, shortLines, shortList } from "../../basics/text";
 import { formatObject, holdsData, type ObjectId } from "../../model/machine/manifest-files";
 import { type Fate, objectsOfManifest } from "./entries";
 import { findLostInElection, type PlannedStack } from "./plan-handover";
@@ -81,12 +81,12 @@ export function describeRelease(name: string, reason: string): string {
     });
 }
 
-/** Names every object that holds data, however many there are. */
+/** Names the objects that hold data. */
 export function describeDeletion(summary: string, objects: readonly ObjectId[]): string {
     const names = objects.filter(holdsData).map(formatObject);
     return names.length === 0
         ? summary
-        : formatMessage({ what: summary, evidence: `They include, with all that they contain: ${names.join(", ")}` });
+        : formatMessage({ what: summary, evidence: `They include, with all that they contain: ${formatList(names)}` });
 }
 
 export function describeIncompleteCopies(stack: PlannedStack): string[] {

@@ -5,6 +5,7 @@
  */
 import { formatMessage } from "../../basics/message";
 import { adviceText } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
@@ -38,7 +39,7 @@ export function refuseVersionConflicts(versions: VersionFacts): Refusal | undefi
     const conflicts = versionConflicts(versions);
     if (conflicts.length === 0) return undefined;
     return {
-        ...refuse(conflicts.join("; "), [], "version-mismatch"),
+        ...refuse(formatList(conflicts, "; "), [], "version-mismatch"),
         advice: versionConflictAdvice(unfinishedPlans(versions.autopilotPlans)),
     };
 }

@@ -1,5 +1,6 @@
 import { adviceText } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { formatList } from "../../basics/text";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
 import type { VersionFacts } from "../host/component-versions";
@@ -34,8 +35,9 @@ export function refuseUnhealthyCluster(facts: HealthFacts, baseExemptions: Healt
     const persistentProblems = findPersistentProblems(facts, baseExemptions);
     if (persistentProblems.length === 0) return undefined;
     const advice = adviceText(collectAdvice(persistentProblems)) || undefined;
+    const reasons = persistentProblems.map(({ what }) => what);
     return {
-        ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], firstRunbookTopic(persistentProblems)),
+        ...refuse(formatList(reasons, "; "), [], firstRunbookTopic(persistentProblems)),
         ...omitUndefined({ advice }),
     };
 }

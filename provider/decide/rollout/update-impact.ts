@@ -4,6 +4,7 @@
  * in a preview, so the update applies the label and stores the edit as drift.
  */
 import { formatMessage } from "../../basics/message";
+import { formatList } from "../../basics/text";
 import { type Drift, otherDrift } from "../../model/drift";
 import { describeDrift } from "../../model/drift-sentences";
 import { type HostFacts, RECONFIGURE } from "../../model/host";
@@ -70,7 +71,7 @@ export function refuseUnannounced(found: readonly Drift[], impact: Impact): Refu
 
 export function describeUnannounced(drift: readonly Drift[]): string {
     const need = NEEDS[worstImpact(drift.flatMap(({ impact }) => impact ?? []))];
-    return `${drift.map(describeDrift).join("; ")}. The repair needs ${need}, which this run has not announced`;
+    return `${formatList(drift.map(describeDrift), "; ")}. The repair needs ${need}, which this run has not announced`;
 }
 
 export function postponedWarning(drift: readonly Drift[]): string {

@@ -5,7 +5,7 @@
  */
 import { formatMessage } from "../../basics/message";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { printable } from "../../basics/text";
+import { formatList, printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import { type Drift, driftOf, otherDrift } from "../../model/drift";
 import { describeDrift, summarizeDrift } from "../../model/drift-sentences";
@@ -193,6 +193,6 @@ function sharedFlagWarnings({ host, cluster, inputs }: Facts): string[] {
     const flags = differingSharedFlags(args, { helperArgs, installFlags: inputs.installFlags });
     if (flags.length === 0) return [];
     return [
-        `these flags must match on all controllers, but ${helperAddress} has different values: ${flags.join(", ")}`,
+        `these flags must match on all controllers, but ${helperAddress} has different values: ${formatList(flags)}`,
     ];
 }

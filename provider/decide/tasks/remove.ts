@@ -4,6 +4,7 @@
  * `decideWithGuards` first runs the safety checks that all operations share.
  */
 import { adviceText } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import type { DepartingNode } from "../../model/program/intent";
 import { planClusterDestroy } from "../removal/last-controller";
@@ -73,7 +74,7 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
     if (plan.kind !== "end-cluster") return plan;
     if (plan.otherNodes.length === 0) return { kind: "end-cluster", shouldRecheck: false };
     const refusal: Refusal = {
-        ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
+        ...refuse(`other Nodes still exist: ${formatList(plan.otherNodes)}`, []),
         stage: "removing the last controller",
         advice: adviceText(["Remove them first.", DELETE_ORDER_ADVICE]),
         mayResolveInRun: true,

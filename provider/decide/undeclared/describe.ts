@@ -1,7 +1,7 @@
 /** Words the settings that a new node lacks, with the inputs that declare them and the way to give them up. */
 import { adviceToPaste, formatMessage } from "../../basics/message";
 import { posix } from "node:path";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 import {
@@ -22,7 +22,7 @@ const LABELS_SHOWN = 12;
 
 /** For example "label edge (DaemonSet ingress selects it, …), flag --debug". */
 export function describeSettings(settings: readonly LackingSetting[]): string {
-    return listSettings(settings).join(", ");
+    return formatList(listSettings(settings));
 }
 
 function listSettings(settings: readonly LackingSetting[]): string[] {

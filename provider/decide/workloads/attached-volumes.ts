@@ -1,5 +1,6 @@
 import { adviceToPaste, formatMessage } from "../../basics/message";
 import { sha256Hex } from "../../basics/hash";
+import { formatList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import type { VolumeAttachment } from "../../model/drains/attachments";
 import { type ObservedWorkload, type PersistentVolume, qualifiedName } from "../../model/drains/workloads";
@@ -83,7 +84,7 @@ export function describeStillAttached(nodeName: string, volumes: readonly Attach
     return formatMessage({
         what: `volumes are still attached to Node ${nodeName}`,
         evidence: [
-            volumes.map(({ name }) => name).join(", "),
+            formatList(volumes.map(({ name }) => name)),
             "pulumi-mke does not force a detach, because the machine may still be writing.",
         ],
         advice: [

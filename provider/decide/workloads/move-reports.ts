@@ -1,6 +1,6 @@
 /** What the user is told about a volume's move, before and after it. */
 import { formatMessage } from "../../basics/message";
-import { formatMiB, shortList } from "../../basics/text";
+import { formatList, formatMiB, shortList } from "../../basics/text";
 import type { FinishedMove } from "../../model/drains/volume-moves";
 import {
     type PersistentVolume,
@@ -32,7 +32,7 @@ export function describeFinishedMove(
     users: readonly WorkloadPod[],
 ): string {
     const claims = volumes.map(({ claim, bytes }) => `${qualifiedName(claim)} (${formatMiB(bytes)})`);
-    const moved = `moved claim ${claims.join(", ")} to ${target}`;
+    const moved = `moved claim ${formatList(claims)} to ${target}`;
     if (evictedAt === undefined) return `${moved}; no Ready pod was stopped for it`;
     const downtimes = users
         .filter(({ state }) => state !== "ended")

@@ -3,6 +3,7 @@ import { isIPv6 } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { formatList } from "../../basics/text";
 import { allowSettingsAdvice } from "../waivers";
 import { containsCidr } from "../checks/pod-network";
 import type { Drift } from "../drift";
@@ -163,7 +164,7 @@ export function refuseFixedSettings(
     const names = fixed.map(({ name }) => name);
     return {
         stage: "comparing k0s settings",
-        what: `${refused.map(({ name }) => name).join(", ")} cannot be changed in a running cluster`,
+        what: `${formatList(refused.map(({ name }) => name))} cannot be changed in a running cluster`,
         evidence: refused.map(({ name, note = "" }) => `${name}: ${note}`),
         advice: ["Give it the value that the cluster has.", allowSettingsAdvice("For a planned migration", names)],
         topic: "k0s-settings",

@@ -1,4 +1,5 @@
 /** The requirements for a k0s upgrade that changes etcd's minor version. k0s checks none of them (observed.md 11). */
+import { formatList } from "../../basics/text";
 import { objectAt } from "../raw-object";
 import { crossesMinor } from "./k0s-version";
 import { componentArgs } from "../settings/raw-args";
@@ -46,6 +47,6 @@ export function findEtcdFlagProblem(config: unknown, source: string, step: EtcdU
     const names = componentArgs(objectAt(config, "spec", "storage", "etcd")).map(([name]) => name);
     const unsupportedNames = [...new Set(names)].filter((name) => step.removedFlags.test(name));
     if (unsupportedNames.length === 0) return undefined;
-    const flags = unsupportedNames.map((name) => `--${name}`).join(", ");
+    const flags = formatList(unsupportedNames.map((name) => `--${name}`));
     return `etcd ${step.etcdVersion} does not start with ${flags}; remove or rename that in \`spec.storage.etcd\` of ${source}`;
 }

@@ -5,6 +5,7 @@
 import { Deadline } from "../../basics/deadline";
 import { recover } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
+import { formatList } from "../../basics/text";
 import type { BootstrapPlan } from "../../decide/join/bootstrap";
 import { isUnclaimed } from "../../decide/identity/unclaimed-host";
 import {
@@ -113,7 +114,7 @@ async function checkJoinerPorts(firstController: PlannedNode, joiners: readonly 
         // Ignore a host that has become unreachable. Its join repeats this check.
         const blockedPaths = await recover(check, "any", () => []);
         if (blockedPaths.length === 0) return [];
-        return [[joiner.host.address, { ...refuse(blockedPaths.join("; "), []), advice: OPEN_PORTS_ADVICE }]];
+        return [[joiner.host.address, { ...refuse(formatList(blockedPaths, "; "), []), advice: OPEN_PORTS_ADVICE }]];
     };
     return (await Promise.all(joiners.map((joiner) => queue.run(() => checkPorts(joiner))))).flat();
 }

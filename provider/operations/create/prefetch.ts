@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { settleAll } from "../../basics/settle-all";
 import { reasonOf } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
+import { formatList } from "../../basics/text";
 import { withHostPaths } from "../../decide/host/layout";
 import { isUnclaimed } from "../../decide/identity/unclaimed-host";
 import { allowsEarlyCopy, shouldCopyBinaryEarly } from "../../decide/join/early-copy";
@@ -174,7 +175,7 @@ export class Prefetch {
             assets
                 .remove(createdPaths.files, createdPaths.directories, commandDeadline())
                 .catch((error: unknown) =>
-                    log.line(`could not remove ${createdPaths.files.join(", ")}: ${reasonOf(error)}`),
+                    log.line(`could not remove ${formatList(createdPaths.files)}: ${reasonOf(error)}`),
                 );
         await prefetchBundles(receiver, createdPaths);
     }

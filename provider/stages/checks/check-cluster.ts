@@ -21,7 +21,7 @@ import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { LOCK_NAMESPACE, LOCK_SELECTOR, ConcurrentChangeWatcher } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
@@ -254,5 +254,8 @@ function toPendingResult(problems: readonly Problem[]): PollResult<never> {
 }
 
 function describeProblems(problems: readonly Problem[]): string {
-    return problems.map((problem) => problem.what).join("; ");
+    return formatList(
+        problems.map((problem) => problem.what),
+        "; ",
+    );
 }

@@ -3,6 +3,7 @@ import type { Host } from "../../adapters/host";
 import { CONTAINERD_DROP_IN_DIR, summarizeDropIn } from "../../adapters/k0s/containerd-config";
 import { readHostFileText } from "../../adapters/local/check-file";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import {
     blocksOperation,
     type DropInProblem,
@@ -152,7 +153,8 @@ function describeProblems(problems: readonly DropInProblem[]): string {
 
 function describeFailedStart(problems: readonly DropInProblem[]): string {
     const verb = problems.some(({ isCertain }) => isCertain) ? "will" : "may";
-    return `k0s ${verb} fail at its next start: ${problems.map(({ what }) => what).join("; ")}. ${FIX_ADVICE}`;
+    const reasons = problems.map(({ what }) => what);
+    return `k0s ${verb} fail at its next start: ${formatList(reasons, "; ")}. ${FIX_ADVICE}`;
 }
 
 function readerOf(

@@ -3,6 +3,7 @@ import { allowSettingsAdvice } from "../../model/waivers";
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import { namesConfig, type RuntimeConfig, tryReadYaml } from "../../cluster/config-files";
 import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
@@ -24,7 +25,7 @@ export async function inspectEditedConfig(
     return {
         warning: formatMessage({
             what: `${path} was edited, and the next start of k0s may break the cluster`,
-            advice: `Restore ${names.join(", ")} from ${RUNTIME_CONFIG}.`,
+            advice: `Restore ${formatList(names)} from ${RUNTIME_CONFIG}.`,
         }),
         failures: names.map((name) => ({ path, drift: { kind: "edited-field", subject: name } })),
     };

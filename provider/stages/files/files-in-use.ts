@@ -8,6 +8,7 @@ import { configPathOf } from "../../adapters/k0s/paths";
 import { controllerReferencesIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/file-references";
 import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/identity/scenario";
@@ -233,5 +234,5 @@ async function readConfig(
 }
 
 export function describeReferences(references: readonly Reference[]): string {
-    return references.map(({ path, from }) => `${path} (${from})`).join(", ");
+    return formatList(references.map(({ path, from }) => `${path} (${from})`));
 }

@@ -21,7 +21,7 @@ import { withSharedFile } from "../../adapters/local/shared-file";
 import { encryptionFileOf } from "../../decide/declared/config";
 import type { Deadline } from "../../basics/deadline";
 import { LocalFileError } from "../../basics/errors";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { desiredSha256 } from "../../model/options/files";
 import {
     hasTemporaryName,
@@ -180,7 +180,7 @@ export const removeManagedFiles = onlyIf(
             );
             return failedPaths.length === 0
                 ? formatCount(pathsToRemove.length, "file")
-                : withWarning(`could not remove ${failedPaths.join(", ")}`);
+                : withWarning(`could not remove ${formatList(failedPaths)}`);
         },
     ),
 );
@@ -326,7 +326,7 @@ function refuseUnmanagedFiles(operation: InstallContext, stageName: string, path
     throw hostRefusal(operation, {
         stage: stageName,
         what: "`files` would overwrite files that pulumi-mke did not create",
-        evidence: paths.join(", "),
+        evidence: formatList(paths),
         advice: [
             "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
             // k0s would delete the objects of a removed manifest, and a key file may be the only copy.

@@ -1,5 +1,6 @@
 import type { PathPermissions } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import type { HostFile } from "../../model/inputs";
 import { objectAt } from "../../model/raw-object";
 import type { InstallContext } from "../operation";
@@ -39,7 +40,7 @@ export async function refuseUnknownOwners(
     );
     throw hostRefusal(operation, {
         stage,
-        what: `the host has no ${missingOwners.join(", no ")}, which must own ${affectedPaths.map(({ path }) => path).join(", ")}`,
+        what: `the host has no ${missingOwners.join(", no ")}, which must own ${formatList(affectedPaths.map(({ path }) => path))}`,
         advice: "Create them on this host, then run again.",
         topic: "configuration-files",
     });

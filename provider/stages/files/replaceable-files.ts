@@ -1,6 +1,7 @@
 /** Which existing files the `files` input may overwrite, although pulumi-mke did not write them for it (safety.md 15). */
 import type { FileFacts } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import type { Checksums } from "../../decide/manifests/stack-facts";
 import { isImageBundle } from "../../model/machine/image-bundles";
 import { manifestNameOf } from "../../model/machine/manifest-files";
@@ -48,5 +49,5 @@ export async function keepCopies(
 ): Promise<void> {
     if (paths.length === 0) return;
     const directory = await target.assets.keepCopies(paths, deadline);
-    log.line(`preserved in ${directory} on ${target.address} (root only): ${paths.join(", ")}`, "quiet");
+    log.line(`preserved in ${directory} on ${target.address} (root only): ${formatList(paths)}`, "quiet");
 }

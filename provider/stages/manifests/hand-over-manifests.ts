@@ -1,6 +1,7 @@
 /** Keeps the election that follows a controller's removal or restart from deleting or creating objects (safety.md 17). */
 import { checkOrWarn } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { isK0sLeader } from "../../decide/dead-nodes/controller-lease";
 import { describeElectionRisks, describeRelease, describeRetired } from "../../decide/manifests/messages";
@@ -115,5 +116,5 @@ async function bequeath(
     await operation.heldLock.assertHeld();
     await recordAsAdopted(operation, edits);
     if ((await installManifests(change, contents, deadline)) > 0)
-        operation.log.line(`updated the manifests in ${change.stacks.join(", ")} on ${manifests.host.target.address}`);
+        operation.log.line(`updated the manifests in ${formatList(change.stacks)} on ${manifests.host.target.address}`);
 }

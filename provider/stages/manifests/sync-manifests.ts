@@ -2,7 +2,7 @@
 import { formatMessage } from "../../basics/message";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import type { Deadline } from "../../basics/deadline";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { createClusterFilter } from "../../decide/join/joined-nodes";
 import { describeDroppedEntries, describeIncompleteCopies, findRefusal } from "../../decide/manifests/messages";
@@ -110,7 +110,7 @@ export const syncManifests = onlyIf(
                 await recordManagedFiles(operation, Object.fromEntries(entries), { deletedPaths }, deadline);
             const otherHosts = survey.others.map(({ host }) => host);
             if (!survey.isIncomplete) await forgetDroppedEntries(operation, survey.stacks, otherHosts);
-            return summaries.length === 0 ? nothingToDo("up to date") : summaries.join(", ");
+            return summaries.length === 0 ? nothingToDo("up to date") : formatList(summaries);
         },
     ),
 );

@@ -7,6 +7,7 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { isFailure, recover, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
+import { formatList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import {
@@ -190,7 +191,7 @@ export const releaseK0sLeadership = stage(
         await heldLock.assertHeld();
         for (const { name, resourceVersion } of leases)
             await bestEffort(kube.deleteLease(NODE_LEASE_NAMESPACE, name, resourceVersion));
-        return leases.map(({ name }) => name).join(", ");
+        return formatList(leases.map(({ name }) => name));
     },
 );
 

@@ -1,6 +1,7 @@
 import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import { reasonOf, recover } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import {
     defaultProfile,
     type MkeDefaults,
@@ -68,7 +69,7 @@ export async function warnOfMissingDefaults(
     log.warn(
         formatMessage({
             what: "the node lacks MKE's default settings, on which CSI drivers and kubelet limits may depend",
-            evidence: missing.join(", "),
+            evidence: formatList(missing),
             advice: [
                 "It is left unchanged. To apply them, replace the node by changing `triggers`.",
                 FIRST_TRIGGERS_ADVICE,

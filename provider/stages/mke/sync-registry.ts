@@ -6,7 +6,7 @@ import {
     parseRegistrySettings,
 } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import type { HostOperation } from "../operation";
 import {
@@ -50,9 +50,9 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
     const helperFiles = await findRegistryFiles(operation, deadline);
     const { plan, preservedPaths } = await planCopies(operation, helperFiles.paths, deadline);
     const copiedCount = await writeCopiedFiles(operation, plan, deadline);
-    if (preservedPaths.length > 0) log.line(`  the host has its own ${preservedPaths.join(", ")}; left as they are`);
+    if (preservedPaths.length > 0) log.line(`  the host has its own ${formatList(preservedPaths)}; left as they are`);
     if (helperFiles.unrelatedDropIns.length > 0)
-        log.line(`  not registry settings, not copied: ${helperFiles.unrelatedDropIns.join(", ")}`);
+        log.line(`  not registry settings, not copied: ${formatList(helperFiles.unrelatedDropIns)}`);
     const caSummary = await writeInputCa(operation, helperFiles.hostsDirectories, deadline);
     const summary: string[] = [];
     if (copiedCount > 0)

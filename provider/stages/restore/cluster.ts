@@ -8,6 +8,7 @@ import { formatMessage } from "../../basics/message";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
+import { formatList } from "../../basics/text";
 import { readCluster } from "../../cluster/cluster-view";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { ClusterConnection } from "../../cluster/helper";
@@ -39,7 +40,7 @@ export const deleteStaleObjects = loggedStage(
         if (unreachedWorkers.length === 0) return;
         return withWarning(
             formatMessage({
-                what: `kept the Nodes of workers that were not reached: ${unreachedWorkers.join(", ")}`,
+                what: `kept the Nodes of workers that were not reached: ${formatList(unreachedWorkers)}`,
                 advice: "Delete those that no longer exist.",
             }),
         );

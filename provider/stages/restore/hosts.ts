@@ -14,7 +14,7 @@ import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { buildRestoredFlags } from "../../adapters/k0s/restored-flags";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { formerControllerAddresses } from "../../decide/backups/plan-restore";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
@@ -174,7 +174,7 @@ async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline
         stage: CHECK_FILES_STAGE,
         host: target.address,
         what: "the backup would overwrite files that pulumi-mke did not create",
-        evidence: conflictingFiles.map(({ path }) => path).join(", "),
+        evidence: formatList(conflictingFiles.map(({ path }) => path)),
         advice: "Move them away, then run the command again.",
     });
 }

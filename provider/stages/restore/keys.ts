@@ -5,6 +5,7 @@ import { parseEncryptionKeys, findEncryptionConfigPath } from "../../adapters/k0
 import { readHostFileText } from "../../adapters/local/check-file";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { findKeyConflicts } from "../../model/settings/encryption";
 import { isRestoredController, RESTORED_OWNER } from "../../model/recovery/restore";
@@ -31,7 +32,7 @@ export const verifySecretsReadable = loggedStage(
             for (const { namespace, name } of secrets) await kube.requireReadableSecret(namespace, name);
             return { done: true };
         });
-        return secrets.map(({ key }) => key).join(", ");
+        return formatList(secrets.map(({ key }) => key));
     },
 );
 

@@ -7,6 +7,7 @@ import { posix } from "node:path";
 import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import { renderEnvironmentFile } from "../../model/options/environment";
 import type { NodeInputs } from "../../model/inputs";
 import type { InstallContext, HostContext } from "../operation";
@@ -68,7 +69,7 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
     const directories = files.map((path) => posix.dirname(path)).filter(isDropInDirectory);
     await recordCreatedItems(operation, { files, directories }, deadline);
     for (const file of changedFiles) await writeOrDeleteFile(operation, file, deadline);
-    return Object.keys(inputs.environment).sort().join(", ") || "no variables";
+    return formatList(Object.keys(inputs.environment).sort()) || "no variables";
 });
 
 /** Writes the environment during a join, before k0s first starts. Replaces that of an earlier attempt. */

@@ -7,6 +7,7 @@
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
+import { formatList } from "../../basics/text";
 import type { HostContext } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
 import { getCreatedItems } from "../record-operation";
@@ -105,7 +106,7 @@ export const cleanUpPartialJoin = loggedStage(
 );
 
 function leftoverWarning(paths: readonly string[]): Outcome {
-    return withWarning(`incomplete reset: could not remove ${paths.join(", ")}`);
+    return withWarning(`incomplete reset: could not remove ${formatList(paths)}`);
 }
 
 /** Removes the files that pulumi-mke created, then the marker that lists them (safety.md 15). */

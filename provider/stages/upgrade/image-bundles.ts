@@ -1,7 +1,7 @@
 /** An image bundle is an archive of container images on the host, which k0s imports into containerd. */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { settleAll } from "../../basics/settle-all";
-import { formatCount } from "../../basics/text";
+import { formatCount, formatList } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
@@ -137,7 +137,7 @@ export const waitForImageImport = loggedStage(
                 const missing = bundles.filter((path) => !importedBundles.includes(path));
                 return missing.length === 0
                     ? { done: formatCount(bundles.length, "bundle") }
-                    : { pendingReason: `containerd has no image from ${missing.join(", ")}` };
+                    : { pendingReason: `containerd has no image from ${formatList(missing)}` };
             },
         });
     },

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { editFile } from "../../scenes/drift/manual-edits";
+import { RESOURCES } from "../sim";
 import { describeScenes, type SceneCase } from "./describe-scenes";
 import { resetK0s } from "./manual-changes";
 import type { Scene } from "./scene";
@@ -9,6 +10,8 @@ import { Stack } from "./stack";
 
 const START = { cp: "c1", pools: { pool: "w1 w2" }, plain: true };
 const SILENT_DIFF: Patch = { file: "preview/review", from: /Effect: /g, to: "Effect: k0s keeps running. " };
+const UNABRIDGED: Patch = { file: "basics/text", from: /MAX_ITEMS = 20/g, to: "MAX_ITEMS = 99" };
+const MANY_LABELS = Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`site/l${index}`, "x"]));
 
 /** Plays an edit of w1 with a provider whose `diff` denies every disruption. */
 function denied(kinds: string, w1: SharedInputs, arrange?: (scene: Scene) => Promise<unknown>): SceneCase {
@@ -37,6 +40,22 @@ describeScenes("the audit of every simulated command", __filename, [
         await scene.wait();
         await scene.refresh();
     }),
+    {
+        title: "passes a drift of 30 labels, whose list is abridged, and fails a provider that prints all",
+        start: { ...START, per: { w1: { labels: MANY_LABELS } } },
+        async play(scene) {
+            scene.sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => {
+                for (const name of Object.keys(MANY_LABELS)) delete metadata.labels?.[name];
+            });
+            assert.equal(await scene.refresh(), "");
+            assert.match(scene.log.join("\n"), /drift: (label \S+ of Node w1 is missing; ){20}10 more$/m);
+            const stack = new Stack(scene.stack.name, scene.stack.bastion, [UNABRIDGED]);
+            for (const [name, stored] of scene.stack.state) stack.state.set(name, stored);
+            await assert.rejects(stack.refresh(), /long list in: w1: drift/);
+            assert.equal(await scene.preview(), "");
+            await scene.up();
+        },
+    },
     {
         title: "passes a maintenance without a reboot on a node with a manual edit",
         start: START,

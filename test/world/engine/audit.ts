@@ -1,4 +1,4 @@
-/** The invariant of every simulated command: each disruption was announced, each stored drift printed, and no refresh failed. */
+/** The invariant of every simulated command: each disruption was announced, each stored drift printed, no list too long, and no refresh failed. */
 import assert from "node:assert/strict";
 import { type Drift, isClusterDrift } from "../../../provider/model/drift";
 import { describeDrift, parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift-sentences";
@@ -38,7 +38,9 @@ class Audit {
 
     end(command: Command): void {
         this.running.delete(command);
-        const own = isOtherRelease(command) ? [] : [...unprintedDrift(command), ...failedRefreshes(command)];
+        const own = isOtherRelease(command)
+            ? []
+            : [unprintedDrift, failedRefreshes, longLists].flatMap((find) => find(command));
         const violations = [...this.violations, ...own];
         this.violations.clear();
         if (violations.length > 0) this.report(violations);
@@ -67,6 +69,25 @@ function failedRefreshes({ failures }: Command): string[] {
     );
 }
 
+/** The end of an abridged list. */
+const OMISSION = /[,;] \d+ more\b/;
+/** Twenty items, and the few clauses of the sentence around them. */
+const MAX_PARTS = 24;
+
+/** Inputs and commands to paste are exempt. They are in backticks, or on lines that are indented by four spaces. */
+function longLists({ announcements: { lines }, failures }: Command): string[] {
+    return [...lines, ...failures.map(({ error }) => error?.message ?? "")].flatMap((message) => {
+        const text = message.replace(/^ {4}.*\n?|`[^`\n]*`/gm, "");
+        const sentences = text.split(OMISSION).flatMap((part) => part.split(/\n|\. /));
+        const clauses = sentences.flatMap((sentence) => sentence.split("; "));
+        const isLong =
+            /(?:^ {2}.*\n){21} {2}/m.test(text) ||
+            sentences.some((sentence) => sentence.split("; ").length > MAX_PARTS) ||
+            clauses.some((clause) => clause.split(", ").length > MAX_PARTS);
+        return isLong ? [`long list in: ${message}`] : [];
+    });
+}
+
 /** A long first line is broken at a space or a semicolon. */
 export function wordsOf(text: string): string {
     return text.replace(/[;\s]+/g, " ");
@@ -79,7 +100,7 @@ function unprintedDrift({ seenOutputs, announcements: { lines } }: Command): str
         const isMissingFrom = (printed: readonly string[], entry: Drift): boolean =>
             !printed.some(
                 (line) =>
-                    wordsOf(line).includes(wordsOf(describeDrift(entry))) &&
+                    (wordsOf(line).includes(wordsOf(describeDrift(entry))) || /: drift: .*; \d+ more$/.test(line)) &&
                     (line.startsWith(`${name}: `) || isClusterDrift(entry)),
             );
         return [
