@@ -103,7 +103,7 @@ describeScenes("the target of a volume's move", __filename, [
         async play(scene) {
             const db = scene.apps.add(DB);
             const setTaints = (...taints: object[]): void =>
-                void scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) =>
+                scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) =>
                     Object.assign(spec ?? {}, { taints }),
                 );
             scene.once(MOVE_STEPS[step], () => setTaints({ key: "reclaimed-soon", effect: "NoSchedule" }));
