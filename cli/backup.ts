@@ -2,13 +2,13 @@ import { InputError } from "../provider/basics/errors";
 import { omitUndefined } from "../provider/basics/omit-undefined";
 import { parseClusterQueryInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
-import { callerFor } from "../provider/inspect/inspection";
+import { callerFor, type InspectionTarget } from "../provider/inspect/inspection";
+import type { ControllerAddress, NodeInputs } from "../provider/model/inputs";
+import { PASSPHRASE_ENV_VAR } from "../provider/model/recovery/restore";
 import type { Command } from "./command";
 import { clusterQueryOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
 
-/** The passphrase comes from the environment, because every local user can read a command line. */
-export const PASSPHRASE_ENV_VAR = "PULUMI_MKE_BACKUP_PASSPHRASE";
 /** The same as the default of `timeouts.backup`. */
 const TIMEOUT_SECONDS = 600;
 
@@ -37,8 +37,22 @@ export const backup: Command = (program, terminal, recordExit) =>
                 });
             const nodes = await loadNodes(file, terminal, flags);
             const inputs = parseClusterQueryInputs({ ...clusterQueryOf(nodes), timeout: TIMEOUT_SECONDS });
+            const cluster = { ...inputs.cluster, controllers: listControllers(nodes, inputs.cluster) };
             const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };
-            terminal.stdout.write(`${await backUpCluster(inputs, settings, callerFor("backup", nodes))}\n`);
+            const archive = await backUpCluster({ ...inputs, cluster }, settings, callerFor("backup", nodes));
+            terminal.stdout.write(`${archive}\n`);
             return EXIT.success;
         }),
     );
+
+/** The first node's `cluster.controllers` may omit the only survivor, so the stack's other controllers follow them. */
+function listControllers(
+    nodes: readonly InspectionTarget[],
+    { id, controllers }: Pick<NodeInputs["cluster"], "id" | "controllers">,
+): ControllerAddress[] {
+    const unlisted = nodes
+        .filter(({ inputs, state }) => inputs.role !== "worker" && (state?.clusterId ?? id) === id)
+        .map(({ inputs: { host, connection } }) => ({ host, connection }))
+        .filter(({ host }) => !controllers.some((listed) => listed.host === host));
+    return [...controllers, ...unlisted];
+}

@@ -6,9 +6,9 @@ import { describeIncompleteVersion } from "../provider/model/versions/k0s-versio
 import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
 import { REMOVE_UNREACHABLE_ENV } from "../provider/model/program/intent";
 import { storedBundlePath } from "../provider/model/recovery/backups";
+import { PASSPHRASE_ENV_VAR } from "../provider/model/recovery/restore";
 import { MKE_RESTORE_WARNING } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
-import { PASSPHRASE_ENV_VAR } from "./backup";
 import type { Command } from "./command";
 import { FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";

@@ -215,7 +215,7 @@ export async function openController(
 export type ControllerDescription = Pick<ClusterConnection, "helperControllerFacts" | "config" | "missingConfigPath">;
 
 /**
- * Reads the controller's identity and configuration. Throws `UnusableHelper` unless the controller is a voter and etcd
+ * Reads the controller's identity and configuration. By default, throws `UnusableHelper` unless it is a voter and etcd
  * has a leader. Errors of its API server and etcd are passed on. `prefetched` must come from the current inspection,
  * because k0s.yaml may have changed since an earlier inspection.
  */
@@ -224,6 +224,7 @@ export async function describeController(
     facts: HostFacts,
     prefetched: ControllerFiles | undefined,
     deadline: Deadline,
+    readIdentity: typeof readControllerIdentity = readControllerIdentity,
 ): Promise<ControllerDescription> {
     const { helperController, runtimeConfig } = controller;
     const { dataDir, version } = requireControllerStatus(facts);
@@ -234,7 +235,7 @@ export async function describeController(
     };
     const [startupConfig, identity] = await Promise.all([
         readConfig(runtimeConfig, service.args ?? [], readConfigFile),
-        readControllerIdentity(controller),
+        readIdentity(controller),
     ]);
     const helperControllerFacts: HelperFacts = {
         address: helperController.address,

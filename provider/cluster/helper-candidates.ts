@@ -24,7 +24,7 @@ import { AwayError, type ControllerRequest, findController, type HostOpener } fr
 import { DATA_DIR, DEFAULT_K0S_PATH } from "../model/machine/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
-const CANDIDATE_TIMEOUT = 20_000;
+export const CANDIDATE_TIMEOUT = 20_000;
 /**
  * Milliseconds to wait for the other candidates after the first usable candidate is found. The wait detects candidates
  * that belong to a different cluster. A running controller responds within two seconds.

@@ -1,11 +1,10 @@
 /** Describes a cluster none of whose controllers can be used, and names the next step. */
 import { documentPath } from "../basics/docs-path";
 import { adviceText, type ErrorDetails } from "../basics/errors";
-import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import { majority } from "../model/membership/majority";
-import { RESTORE_ADVICE } from "../model/membership/start-advice";
+import { RESTORE_ADVICE, restoreCommand, SAVE_SURVIVOR_ADVICE } from "../model/membership/start-advice";
 
 /**
  * - `blank`: no controller is installed.
@@ -120,9 +119,10 @@ function describeNotServing(running: readonly string[]): Outage {
 function describeUnknownState(unreachable: readonly string[]): Outage {
     return {
         what: `the state of the cluster is unknown: ${unreachable.join(", ")} cannot be reached by SSH`,
-        advice:
-            "Name a running controller of this cluster in `cluster.controllers`, or make these hosts reachable from this machine. " +
+        advice: adviceText([
+            "Name a running controller of this cluster in `cluster.controllers`, or make these hosts reachable from this machine.",
             RESTORE_ADVICE,
+        ]),
     };
 }
 
@@ -137,8 +137,7 @@ interface LostQuorum {
 
 function describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable }: LostQuorum): Outage {
     const quorumSize = majority(voterCount);
-    const goneFlags = recoverable.map((host) => ` --gone ${shellQuoteIfNeeded(host)}`).join("");
-    const restoreAdvice = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${goneFlags}\` (${RESTORE_DOCS}).`;
+    const restoreAdvice = `restore a backup with ${restoreCommand(recoverable)} (${RESTORE_DOCS}).`;
     const startStoppedAdvice = stopped.length > 0 ? `${startAdvice(stopped)} as well.` : undefined;
     return {
         what: `etcd has lost quorum: it needs ${quorumSize} of its ${voterCount} members, and has ${quorumSize - quorumShortfall}`,
@@ -148,11 +147,13 @@ function describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable 
                       `Bring back at least ${quorumShortfall} of ${recoverable.join(", ")} with the original disk; the ` +
                           "cluster then recovers without losing data.",
                       startStoppedAdvice,
-                      `Only if that is impossible, ${restoreAdvice}`,
+                      SAVE_SURVIVOR_ADVICE,
+                      `Only if too few can return, ${restoreAdvice}`,
                   ])
                 : adviceText([
                       "Too few controllers still have etcd's data. Mount their original disks again.",
-                      `Or ${restoreAdvice}`,
+                      SAVE_SURVIVOR_ADVICE,
+                      `If the disks are lost, ${restoreAdvice}`,
                   ]),
         topic: "quorum",
     };

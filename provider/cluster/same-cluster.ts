@@ -138,7 +138,7 @@ export interface ExpectedClusterPins {
 /** Describes how the connected cluster differs from the expected cluster, if it does. An unset pin matches anything. */
 export function describePinMismatch(
     pins: ExpectedClusterPins,
-    { helperControllerFacts }: ClusterConnection,
+    { helperControllerFacts }: Pick<ClusterConnection, "helperControllerFacts">,
 ): string | undefined {
     const { clusterId = helperControllerFacts.clusterId, caFingerprint = helperControllerFacts.caFingerprint } = pins;
     if (clusterId !== helperControllerFacts.clusterId) {

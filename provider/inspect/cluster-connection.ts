@@ -1,10 +1,11 @@
 import { createHostPool } from "../adapters/ssh/pool";
 import { Deadline, waitFor } from "../basics/deadline";
+import { isFailure, type MkeError } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { prefixedLog } from "../basics/log";
 import { withProgressLog } from "../basics/progress";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
-import { type ClusterConnection, connectCluster } from "../cluster/helper";
+import { type ClusterConnection, connectCluster, type HelperRequest } from "../cluster/helper";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { QueryInputs } from "../inputs/query-inputs";
 import { connectThroughState, hostKeysOf, type StoredHelpers } from "./stored-helpers";
@@ -37,11 +38,13 @@ let runningActions = 0;
 /**
  * Connects to the cluster through its first usable controller (the "helper"), and runs the action. The SSH connections
  * are shared, and are closed when the last running action ends, so that they do not keep the process alive.
+ * `withoutHelper` runs instead of the action if no controller is usable.
  */
 export async function withClusterConnection<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
     { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false, stored, ...caller }: CallerOptions,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
+    withoutHelper?: (error: MkeError, request: HelperRequest, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, onLogLine);
     const pinnedKeyAt = caller.pinnedKeyAt ?? (stored && hostKeysOf(stored));
@@ -63,10 +66,13 @@ export async function withClusterConnection<T>(
                     ? connectCluster(request, deadline)
                     : connectThroughState(request, stored, deadline);
             const poll = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
-            const cluster = await (shouldRetryConnect
-                ? waitFor({ stage: FIND_HELPER_STAGE, deadline, poll })
-                : connect());
-            return action(cluster, deadline).finally(() => cluster.close());
+            return (shouldRetryConnect ? waitFor({ stage: FIND_HELPER_STAGE, deadline, poll }) : connect()).then(
+                (cluster) => action(cluster, deadline).finally(() => cluster.close()),
+                (error: unknown) => {
+                    if (withoutHelper === undefined || !isFailure(error)) throw error;
+                    return withoutHelper(error, request, deadline);
+                },
+            );
         });
     } finally {
         runningActions -= 1;

@@ -34,10 +34,17 @@ import { verifySecretsReadable } from "../stages/restore/keys";
 import { recordLostHosts } from "../stages/restore/record-lost-hosts";
 import { verifyWorkerPods } from "../stages/restore/pods";
 import type { RestoreContext } from "../stages/restore/restore-context";
-import { checkWorkerDropIns, deleteWorkerNode, redirectWorker, stageWorkerDowngrade } from "../stages/restore/workers";
+import {
+    checkWorkerDropIns,
+    deleteWorkerNode,
+    planRedirect,
+    redirectWorker,
+    stageWorkerDowngrade,
+} from "../stages/restore/workers";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
+import { commandDeadline } from "../stages/timing";
 import { runBeforeAddAndRecheck } from "./before-add";
 import { around, concurrently, runOn, pipeline, step, type Steps } from "./pipeline";
 
@@ -57,6 +64,24 @@ export const checkRestoreDropIns = pipeline((context: RestoreContext) =>
         flags: restoredFlagsOf(context),
         existingPaths: listUnmanagedDropIns(context),
     }),
+);
+
+/** Runs the checks of `restoreWorkers` on all workers, and changes nothing. */
+export const checkRestoreWorkers = pipeline(
+    (restoration: RestoreContext, hostContextFor: (node: ReachableNode) => HostContext) => {
+        const inQueue = newConcurrencyLimiter();
+        const checks: Steps<HostContext> = [
+            step(checkWorkerDropIns, restoration),
+            async (worker) => {
+                await planRedirect(worker, restoration, commandDeadline());
+            },
+        ];
+        return concurrently(
+            ...restoration.plan.workers.map((node) =>
+                runOn(hostContextFor(node), around<HostContext>(inQueue, checks)),
+            ),
+        );
+    },
 );
 
 /**

@@ -18,20 +18,23 @@ import { hostContextOf } from "../operations/reconcile/target";
 import {
     checkRestoreDropIns,
     checkRestoreFiles,
+    checkRestoreWorkers,
     fenceController,
     prepareRestoreTarget,
     restoreController,
     restoreWorkers,
 } from "../pipelines/restore-cluster";
+import { checkSelinuxLabels } from "../stages/files/label-selinux";
 import type { HostContext } from "../stages/operation";
 import { stageRestoreBinary } from "../stages/restore/binary";
 import { writeRestoreClaim } from "../stages/restore/hosts";
 import type { RestoreContext } from "../stages/restore/restore-context";
 import { requireResettable } from "../stages/service/reset-scope";
 
-/** Checks that the hosts can be reset and that the target can receive its files. Changes nothing. */
+/** Runs every check that needs more than the plan's facts, so that none first refuses after a change. Changes nothing. */
 export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: HostOpener): Promise<void> {
-    for (const node of plan.controllersToFence) await requireResettable(toSurvivingController(node, openHost));
+    for (const node of plan.controllersToFence)
+        await requireResettable(toSurvivingController(node, openHost), `${node.inputs.dataDir}/etcd/member`);
     for (const node of plan.resetWorkers) await requireResettable(toWorkerContext(node, openHost));
     if (plan.progress === "serving") return;
     // Check only the paths that fencing leaves in place on the target, because a deleted file cannot conflict with the
@@ -42,11 +45,16 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
         files: archive.files.filter(({ path }) => survivesFencing(path)),
         bundles: archive.bundles.filter(({ path }) => survivesFencing(`${plan.target.inputs.dataDir}/${path}`)),
     };
-    const context = buildRestoreContext(plan, { ...archive, ...archivedFiles }, openHost);
+    const context = {
+        ...buildRestoreContext(plan, { ...archive, ...archivedFiles }, openHost),
+        wasAlreadyChanged: false,
+    };
     const files = Object.fromEntries(Object.entries(context.inputs.files).filter(([path]) => survivesFencing(path)));
-    await checkRestoreFiles({ ...context, inputs: { ...context.inputs, files }, wasAlreadyChanged: false });
+    await checkRestoreFiles({ ...context, inputs: { ...context.inputs, files } });
     // Every drop-in in `files` is written after fencing, so all of them count.
-    await checkRestoreDropIns({ ...context, wasAlreadyChanged: false });
+    await checkRestoreDropIns(context);
+    await checkSelinuxLabels(context);
+    await checkRestoreWorkers(context, (node) => toWorkerContext(node, openHost));
 }
 
 /**

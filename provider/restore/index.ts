@@ -66,9 +66,9 @@ async function restoreArchive(
     const staticFacts = { goneAddresses, k0sVersion, allowMke, flags: archive.flags, settings, keys };
     const { openHost, closeAll } = createHostPool();
     const probe = (): Promise<Survey> => surveyHosts(hosts, archive, requiredPaths, openHost);
-    const planFor = (survey: Survey, backup: BackupFacts, outcomeMessage: string): RestorePlan => {
-        const plan = planRestore({ ...survey, ...staticFacts, backup });
-        if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
+    const planFor = (survey: Survey, backup: BackupFacts, hasChangedHosts: boolean): RestorePlan => {
+        const plan = planRestore({ ...survey, ...staticFacts, backup, hasChangedHosts });
+        if (isRefusal(plan)) throw toRefusedError(plan, hasChangedHosts ? "The restore has not finished." : UNCHANGED);
         return plan;
     };
     const archiveWith = (copies: readonly TarEntry[]): Archive => ({
@@ -79,14 +79,13 @@ async function restoreArchive(
     try {
         const survey = await probe();
         const { backup, copies } = await findStoredBundles(survey, request.from, openHost);
-        const plan = planFor(survey, backup, UNCHANGED);
+        const plan = planFor(survey, backup, false);
         const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
         if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
         await checkHosts(plan, archiveWith(copies.map((copy) => toBundleEntry(copy))), openHost);
         showPreview({ backup, plan });
         if (confirm === undefined) return;
-        const replan = async (): Promise<RestorePlan> =>
-            planFor(await probe(), backup, "The restore has not finished.");
+        const replan = async (): Promise<RestorePlan> => planFor(await probe(), backup, true);
         await applyRestore(plan, replan, archiveWith(await downloadBundles(archive, copies, plan)), openHost);
     } finally {
         closeAll();

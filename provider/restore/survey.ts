@@ -17,7 +17,7 @@ import { hostOf } from "../cluster/cluster-view";
 import type { HostOpener } from "../cluster/shared-controller";
 import { withHostPaths } from "../decide/host/layout";
 import { isProbed, lostControllers } from "../decide/backups/restore-hosts";
-import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/backups/restore-types";
+import type { RestoreSituation, SurveyedNode } from "../decide/backups/restore-types";
 import { addressesOf } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import { RESTORE_CLAIMS_DIRECTORY } from "../model/recovery/restore";
@@ -100,7 +100,7 @@ async function surveyHost(
     }
     // A restore leaves a "claim" on every surviving host: an empty file named after the address of its target. The
     // claims thus reveal controllers that earlier restores may have started.
-    const [claims, { etcd, members }] = await Promise.all([
+    const [claims, { members, ...etcd }] = await Promise.all([
         hostView
             .bindToMachine(machineIdentityOf(host))
             .assets.listFiles(`${RESTORE_CLAIMS_DIRECTORY}/${clusterId}`, commandDeadline()),
@@ -110,7 +110,7 @@ async function surveyHost(
         inputs: withHostPaths(inputs, host),
         addresses: [...new Set([...addresses, ...addressesOf(host)])],
         host,
-        etcd,
+        ...etcd,
         knownControllers: [
             ...members,
             ...claims.map((path) => posix.basename(path)).filter((name) => !name.startsWith(".")),
@@ -124,7 +124,7 @@ async function surveyHost(
 async function queryEtcdState(
     hostView: HostView,
     { data }: HostFacts,
-): Promise<{ etcd: EtcdState; members: string[] }> {
+): Promise<Pick<SurveyedNode, "etcd" | "revision"> & { members: string[] }> {
     let members: string[] = [];
     if (!data.pki) return { etcd: { unknown: `${data.dir}/pki is missing` }, members };
     let client: Etcd | undefined;
@@ -134,9 +134,10 @@ async function queryEtcdState(
         members = memberList.members.flatMap(({ peerUrls }) => peerUrls.map(hostOf));
         // By default the read is linearizable, so it succeeds only with quorum.
         if ((await bestEffort(client.members())) !== undefined) return { etcd: "quorum", members };
-        const { leaderId } = await client.status();
+        const { leaderId, revision } = await client.status();
         return {
             etcd: leaderId === undefined ? "no-quorum" : { unknown: "it has a leader, but serves no reads" },
+            revision,
             members,
         };
     } catch (error) {

@@ -103,8 +103,7 @@ describe("pulumi-mke restore", function () {
 
     it("prints the plan, the backup's age and the loss without --confirm, and changes nothing", async () => {
         lose("c1", "c2");
-        const plan =
-            /0 minutes ago[^]*Will be lost[^]*reset the controllers 10.77.0.13[^]*probably newer[^]*add --confirm [\w-]{36}/;
+        const plan = /0 minutes ago[^]*Will be lost[^]*reset the controllers 10.77.0.13[^]*add --confirm [\w-]{36}/;
         await assertUnchanged(() => restore("c4", gone("c1", "c2")), 0, plan);
     });
 

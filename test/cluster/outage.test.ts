@@ -41,7 +41,10 @@ describe("the description of an outage", () => {
     });
 
     it("does not ask for erased controllers to be brought back", () => {
-        assert.match(described(["blank", "no-data", "running"], ALL), /Too few controllers.*\n.*--on HOST`/);
+        assert.match(
+            described(["blank", "no-data", "running"], ALL),
+            /Too few controllers.*\n.*pulumi-mke backup.*\n.*--on HOST`/,
+        );
     });
 
     it("points at the logs and the peer port if a majority runs", () => {

@@ -102,7 +102,7 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
         await assert.rejects(world.update("c1", one.id, one.outs, program), refusal);
         await assert.rejects(controller.delete(one.id, one.outs), refusal);
         await assert.rejects(controller.delete(one.id, one.outs), ({ message }: Error) => {
-            assert.match(message, /Do not start k0s.*restore a backup/);
+            assert.match(message, /Do not start k0s.*pulumi-mke backup.*restore a backup/s);
             return !message.includes("systemctl start");
         });
         const programs = sim.events.slice(before).filter(({ kind }) => kind === "program");

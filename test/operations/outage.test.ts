@@ -65,7 +65,7 @@ describe("a control plane that is down", function () {
         assert.match(stdout, /^cluster: etcd has lost quorum: it needs 2 of its 3 members, and has 1/);
         assert.match(
             stdout,
-            /^Bring back at least 1 of 10.77.0.11, 10.77.0.12 .*\nOnly if .* --gone 10.77.0.11 --gone 10.77.0.12`/m,
+            /^Bring back at least 1 of 10.77.0.11, 10.77.0.12 .*\n.*pulumi-mke backup.*\nOnly if .* --gone 10.77.0.11 --gone 10.77.0.12`/m,
         );
         assert.equal(stdout.match(/Bring back/g)?.length, 1);
         assert.doesNotMatch(stdout, /rotating|credentials|firewall/);

@@ -145,7 +145,7 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
 
     const textOf = (path: string): string => contentOf(path).toString();
     const database = byPath.get(SNAPSHOT_PATH)?.content ?? Buffer.alloc(0);
-    const { k0sVersions, dynamicConfig, revision, ...snapshot } = readSnapshot(database);
+    const { k0sVersions, dynamicConfig, ...snapshot } = readSnapshot(database);
     const manifest = parseManifest(textOf("pulumi-mke/manifest.json"));
     const clusterId = snapshot.clusterId ?? manifest?.clusterId;
     if (clusterId === undefined) throw new Error("it has no manifest, and its kube-system namespace cannot be read");
@@ -186,7 +186,7 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
             const replacements = new Map<string, RandomAccessBytes | ChunkedBytes>([
                 [CONFIG_PATH, Buffer.from(restoredConfig)],
                 // Raise the etcd revision, so that watch clients list again instead of keeping their stale caches.
-                [SNAPSHOT_PATH, withRevisionBump(database, { revision })],
+                [SNAPSHOT_PATH, withRevisionBump(database, snapshot)],
             ]);
             // Omit the cluster-issued serving certificates that do not cover `names`, so that k0s reissues them.
             const stalePaths = findStaleCertificates(contentOf, names);

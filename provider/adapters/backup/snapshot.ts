@@ -15,7 +15,7 @@ const REVISION_BYTES = 17;
 const REVISION_BUMP = 1_000_000_000n;
 const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 
-const KUBE_SYSTEM_KEY = "/registry/namespaces/kube-system";
+export const KUBE_SYSTEM_KEY = "/registry/namespaces/kube-system";
 const CONTROL_NODES_PREFIX = "/registry/autopilot.k0sproject.io/controlnodes/";
 const SECRETS_PREFIX = "/registry/secrets/";
 const NODES_PREFIX = "/registry/minions/";
@@ -138,7 +138,7 @@ function bytesToKeep(key: string): number | undefined {
  * Kubernetes stores a built-in object as `k8s\0` followed by a `runtime.Unknown` protobuf message. The UID is nested in
  * `raw` (field 2), `metadata` (field 1), `uid` (field 5).
  */
-function parseUid(object: Buffer | undefined): string | undefined {
+export function parseUid(object: Buffer | undefined): string | undefined {
     if (object?.subarray(0, 4).toString() !== "k8s\0") return undefined;
     const raw = readProtobufField(object.subarray(4), 2);
     const metadata = readProtobufField(raw, 1);

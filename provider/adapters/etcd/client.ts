@@ -3,6 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { adviceText, MissingCredentialsError, MkeError } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
 import { memberIdToHex } from "../../model/cluster";
+import { KUBE_SYSTEM_KEY, parseUid } from "../backup/snapshot";
 import type { HostView } from "../host";
 import { classifyEtcdError, isCompacted, isMemberNotFound } from "./errors";
 import type { Etcd, EtcdMembers, StoredEtcdValue, EtcdWithMaintenance, EtcdWithRanges } from "./index";
@@ -158,7 +159,15 @@ class EtcdClient implements EtcdWithRanges {
             learner: isLearner,
             version,
             dbSize: Number(dbSize),
+            revision: BigInt(header.revision),
         };
+    }
+
+    async readLocalClusterId(): Promise<string | undefined> {
+        const { kvs } = await this.read(`reading ${KUBE_SYSTEM_KEY}`, () =>
+            this.client.kv.range({ key: Buffer.from(KUBE_SYSTEM_KEY), serializable: true }),
+        );
+        return parseUid(kvs[0]?.value);
     }
 
     async alarms(): Promise<readonly string[]> {

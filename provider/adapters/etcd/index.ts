@@ -13,7 +13,11 @@ export interface Etcd extends Disposable {
         readonly version: string;
         /** Bytes on disk, which is what the quota limits. */
         readonly dbSize: number;
+        /** The last write that this member has applied. */
+        readonly revision: bigint;
     }>;
+    /** The UID of kube-system in this member's own data, which needs no quorum. Undefined if it is encrypted at rest. */
+    readLocalClusterId(): Promise<string | undefined>;
     /** Formatted for messages, such as `NOSPACE on 2f3a…`. */
     alarms(): Promise<readonly string[]>;
     /**

@@ -213,6 +213,8 @@ export interface DirsToEmpty extends InstallDirs {
     readonly encryptionKeyFiles?: readonly string[];
     /** Manifests, which are preserved like the keys. */
     readonly manifests?: readonly string[];
+    /** For `checkReset`: etcd's data, which `fence` will move to the preserved files. */
+    readonly etcdData?: string | undefined;
     /** The node's `--cri-socket`, if it has its own container runtime. */
     readonly criSocket?: string;
 }

@@ -30,6 +30,7 @@ export function resetScriptVariables(dirs: DirsToEmpty, host: string): ScriptVar
         LOGS: joinLines(logs, host),
         KEYS: joinLines([...encryptionKeyFiles, ...manifests], host),
         PRESERVE_DIR: PRESERVE_DIRECTORY,
+        ...(dirs.etcdData !== undefined && { ETCD_DATA: dirs.etcdData }),
     };
 }
 

@@ -19,20 +19,16 @@ import { hasK0sState } from "../join/bootstrap";
 import { refuseUnsuitableHost } from "../join/future-joins";
 import { refuseIfK0sctlLocked } from "../plans/guards";
 import { type Refusal, refuse } from "../plans/refusal";
+import { predictHostAfterReset } from "../removal/rebuild";
 import {
     encryptionKeyWarnings,
     readableSecrets,
     refuseLowDiskSpace,
     refuseMissingEncryptionKeys,
     refuseMissingFiles,
+    thresholdWarnings,
 } from "./restore-content";
-import {
-    belongsToBackupCluster,
-    isProbed,
-    isResumedRestore,
-    lostControllers,
-    survivingControllers,
-} from "./restore-hosts";
+import { hasRestoreBegun, isProbed, isResumedRestore, lostControllers, survivingControllers } from "./restore-hosts";
 import {
     refuseIfQuorumExists,
     refuseUnfenceable,
@@ -83,6 +79,7 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         lostHosts: [...lost, ...unknownGoneAddresses.map((address) => [address])],
         warnings: [
             ...survivorWarnings(situation),
+            ...thresholdWarnings(situation, version ?? ""),
             ...encryptionKeyWarnings(situation),
             ...workerWarnings(situation, workers),
             ...unknownGoneAddresses.map(
@@ -232,17 +229,21 @@ function refuseOccupiedTarget(situation: RestoreSituation): Refusal | undefined 
 }
 
 /**
- * Runs the host checks. Skips a surviving controller, which has already run k0s, and an interrupted restore, which has
- * passed them.
+ * Runs the host checks. The thresholds only warn once the restore has begun, and for a surviving controller: it has run
+ * k0s until now, and a stack's `preflight` cannot be changed without quorum.
  */
-function refuseFailedHostChecks(
-    { target: { host, inputs }, backup, flags, settings }: RestoreSituation,
-    version: string,
-): Refusal | undefined {
-    if (belongsToBackupCluster(host, backup)) return undefined;
-    const installFlags = [...flags, ...inputs.installFlags];
-    return refuseUnsuitableHost({ host, inputs: { ...inputs, installFlags } }, version, settings.config);
+function refuseFailedHostChecks(situation: RestoreSituation, version: string): Refusal | undefined {
+    const { target, flags, settings } = situation;
+    if (isResumedRestore(situation)) return undefined;
+    const inputs = { ...target.inputs, installFlags: [...flags, ...target.inputs.installFlags] };
+    if (!survivingControllers(situation).includes(target) && !hasRestoreBegun(situation))
+        return refuseUnsuitableHost({ host: target.host, inputs }, version, settings.config);
+    const preflight = { ...inputs.preflight, ...NO_THRESHOLDS };
+    const node = { host: predictHostAfterReset(target.host), inputs: { ...inputs, preflight } };
+    return refuseUnsuitableHost(node, version, settings.config);
 }
+
+const NO_THRESHOLDS = { os: false, cgroupV2: false, minCpus: false, minMemoryMiB: false, minDiskMiB: false } as const;
 
 /** All addresses of the controllers that the restored cluster no longer has. */
 export function formerControllerAddresses({

@@ -8,8 +8,9 @@
 import { formatMessage } from "../../basics/message";
 import { keysForResource } from "../../model/settings/encryption";
 import type { SecretSample } from "../../model/recovery/restore";
+import { preflightFor, preflightProblems } from "../host/preflight";
 import { type Refusal, refuse } from "../plans/refusal";
-import { isDeletedByReset, isResumedRestore, survivingControllers } from "./restore-hosts";
+import { hasRestoreBegun, isDeletedByReset, survivingControllers } from "./restore-hosts";
 import type { RestoreSituation } from "./restore-types";
 
 const MIB = 2 ** 20;
@@ -17,23 +18,32 @@ const MIB = 2 ** 20;
 const RESERVE_MIB = 512;
 
 /**
- * `k0s restore` needs disk space for the uploaded archive, the snapshot and the new database at once. A resumed restore
- * skips this check, because its first attempt passed it.
+ * `k0s restore` needs disk space for the uploaded archive, the snapshot and the new database at once. In a resumed
+ * restore, those files may already count as used.
  */
-export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
+function describeLowDiskSpace(situation: RestoreSituation): string | undefined {
     const { host, inputs } = situation.target;
     // Sizes in bytes of the etcd snapshot, the container image bundles and the compressed archive.
     const { database, bundles, upload } = situation.backup.sizes;
     const neededMiB = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
-    if (isResumedRestore(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= neededMiB)
-        return undefined;
-    return {
-        ...refuse(
-            `the restore needs ${neededMiB} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`,
-            [],
-        ),
-        advice: "Free up space there, or restore on another host.",
-    };
+    if (inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= neededMiB) return undefined;
+    return `the restore needs ${neededMiB} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`;
+}
+
+export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
+    const what = describeLowDiskSpace(situation);
+    if (what === undefined || hasRestoreBegun(situation)) return undefined;
+    return { ...refuse(what, []), advice: "Free up space there, or restore on another host." };
+}
+
+/** The thresholds that the target misses, for a plan that they have not refused. */
+export function thresholdWarnings(situation: RestoreSituation, version: string): string[] {
+    const { host, inputs } = situation.target;
+    const problems = preflightProblems(host, preflightFor(inputs, version), inputs.role);
+    return [
+        ...problems.map((problem) => `${inputs.host} misses a \`preflight\` threshold: ${problem}`),
+        describeLowDiskSpace(situation) ?? [],
+    ].flat();
 }
 
 /**

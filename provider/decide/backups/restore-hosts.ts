@@ -23,6 +23,16 @@ export function isResumedRestore({ target, backup }: RestoreSituation): boolean 
 }
 
 /**
+ * True once a restore on this target has changed a host. If an earlier run was interrupted after it had fenced the
+ * target, the only trace may be the target's claim, which names the target itself.
+ */
+export function hasRestoreBegun(situation: RestoreSituation): boolean {
+    const { host, addresses, knownControllers } = situation.target;
+    const wasFenced = !host.data.etcdDatabase && haveCommonAddress(addresses, knownControllers);
+    return situation.hasChangedHosts || isResumedRestore(situation) || wasFenced;
+}
+
+/**
  * Returns one list of addresses for each controller that could not be probed. Controllers are known from the hosts
  * file, from the backup's etcd members, and from the probed hosts.
  */

@@ -15,12 +15,14 @@ import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
 import { majority } from "../../model/membership/majority";
+import { SAVE_SURVIVOR_ADVICE } from "../../model/membership/start-advice";
 import { type Refusal, refuse } from "../plans/refusal";
 import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
 import type { ReachableNode, RestoreSituation } from "./restore-types";
 
 const REPLACE_INSTEAD_ADVICE = adviceText([
     "Replace dead controllers with `pulumi up` instead.",
+    SAVE_SURVIVOR_ADVICE,
     "To go back to the backup anyway, first run `systemctl stop k0scontroller` on every controller.",
 ]);
 
@@ -49,7 +51,8 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
         advice: adviceText([
             "If `k0s kubectl get --raw /readyz/etcd` succeeds on that host, the cluster is alive and needs no " +
                 "restore.",
-            "Otherwise run `systemctl stop k0scontroller` there, then run the command again.",
+            SAVE_SURVIVOR_ADVICE,
+            "If the cluster is down, run `systemctl stop k0scontroller` there, then run the command again.",
         ]),
     };
 }
@@ -139,14 +142,19 @@ export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal
 /** Warns that the restore will not use the etcd data that surviving controllers still have. */
 export function survivorWarnings(situation: RestoreSituation): string[] {
     const nodesWithData = survivingControllers(situation).filter(({ host }) => host.data.etcdDatabase);
-    const names = nodesWithData.map(({ inputs }) => inputs.host).join(", ");
-    if (nodesWithData.length === 0) return [];
-    return nodesWithData.length >= estimateQuorumSize(situation)
-        ? [
-              formatMessage({
-                  what: "a majority still has its etcd data",
-                  advice: `To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead.`,
-              }),
-          ]
-        : [`the etcd data on ${names} is probably newer than the backup. It is kept, but not used`];
+    if (nodesWithData.length >= estimateQuorumSize(situation)) {
+        const advice = `To lose nothing, run \`systemctl start k0scontroller\` on ${formatHosts(nodesWithData)} instead.`;
+        return [formatMessage({ what: "a majority still has its etcd data", advice })];
+    }
+    const { backup } = situation;
+    return nodesWithData.flatMap(({ inputs: { host }, revision }) => {
+        if (revision === undefined)
+            return `etcd does not respond on ${host}, so its data cannot be compared with the backup. It is kept, but not used`;
+        if (revision <= backup.revision) return [];
+        return formatMessage({
+            what: `the etcd data on ${host} is newer than the backup. It is kept, but not used`,
+            evidence: `revision ${revision}; the backup has ${backup.revision}`,
+            advice: [SAVE_SURVIVOR_ADVICE, "To keep that data, pass the new archive to --from."],
+        });
+    });
 }

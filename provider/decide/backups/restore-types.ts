@@ -24,6 +24,8 @@ export interface SurveyedNode {
     readonly host: HostFacts | undefined;
     readonly probeFailure?: string;
     readonly etcd: EtcdState;
+    /** The revision of the host's etcd data, if its etcd has responded. */
+    readonly revision?: bigint | undefined;
     /**
      * The controller addresses that were found on this host: in the member list of its etcd, and in its records of the
      * targets of earlier restores.
@@ -53,6 +55,8 @@ export interface RestoreSituation {
     readonly allowMke?: boolean | undefined;
     /** The k0s command-line flags of the backed-up controller. */
     readonly flags: readonly string[];
+    /** This run has made its first change. */
+    readonly hasChangedHosts: boolean;
     readonly settings: RestoredSettings;
     readonly keys: EncryptionKeySources | undefined;
     /**

@@ -2,6 +2,9 @@ import type { HostFacts } from "../host";
 import type { StoredFile } from "./backups";
 import { compareMachineIds } from "../membership/machine-id";
 
+/** The CLI's passphrase comes from the environment, because every local user can read a command line. */
+export const PASSPHRASE_ENV_VAR = "PULUMI_MKE_BACKUP_PASSPHRASE";
+
 /**
  * A host's marker normally names the resource that owns it. During a restore it has this placeholder, and no resource
  * may claim the host.
@@ -37,6 +40,8 @@ export interface BackupManifest {
 export interface BackupFacts {
     /** Identifies the snapshot, so that only a restore of the same one is resumed. */
     readonly id: string;
+    /** etcd's revision in the snapshot. */
+    readonly revision: bigint;
     /** Milliseconds since 1970. */
     readonly takenAt: number;
     readonly clusterId: string;

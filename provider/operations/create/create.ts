@@ -5,6 +5,7 @@ import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/jo
 import { expandControllers } from "../../inputs/controllers";
 import { withUnlimitedDials } from "../../inputs/machine-defaults";
 import type { BootstrapTicket } from "../../model/membership/bootstrap";
+import { SAVE_SURVIVOR_ADVICE } from "../../model/membership/start-advice";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { withSurgeLimit } from "../../run/current-settings";
@@ -106,7 +107,8 @@ function explainNotBootstrapped({ urn }: BootstrapTicket, inputs: NodeInputs, er
         what: `no listed host runs a controller, and ${reason}`,
         advice: [
             "If the cluster runs on other hosts, add one of them to `cluster.controllers`.",
-            "If it is lost, restore a backup.",
+            SAVE_SURVIVOR_ADVICE,
+            "If the cluster is lost, restore a backup.",
             `To create a new, empty cluster in a stack that has no nodes, ${removeInputsAdvice}run \`pulumi up --replace ${shellQuoteIfNeeded(urn)}\`.`,
         ],
         topic: "bootstrap-spent",

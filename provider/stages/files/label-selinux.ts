@@ -25,13 +25,7 @@ export const labelSelinux = stage(STAGE, LABEL_LIMIT, async (operation: InstallC
     if (missingTools !== undefined) return withWarning(`skipped: ${missingTools.join(" and ")} not installed`);
     if (!canLabel(operation)) return nothingToDo("the host has no SELinux");
     const paths = pathsOf(operation);
-    const requiredRules = selinuxRules(paths);
-    const existingTypes = new Map(
-        (await target.assets.selinuxRules(deadline)).map(({ pattern, type }) => [pattern, type]),
-    );
-    const conflicts = requiredRules.filter(({ pattern, type }) => (existingTypes.get(pattern) ?? type) !== type);
-    if (conflicts.length > 0) throw conflictingRulesError(operation, conflicts, existingTypes);
-    const rulesToAdd = requiredRules.filter(({ pattern }) => !existingTypes.has(pattern));
+    const rulesToAdd = await findMissingRules(operation, deadline);
     await recordCreatedItems(operation, { selinux: rulesToAdd.map(({ pattern }) => pattern) }, deadline);
     logRestorecon(
         operation,
@@ -39,6 +33,26 @@ export const labelSelinux = stage(STAGE, LABEL_LIMIT, async (operation: InstallC
     );
     return `${hostFacts.selinux}, ${formatCount(rulesToAdd.length, "rule")} added`;
 });
+
+/** Throws if the host has a conflicting rule. */
+async function findMissingRules(operation: InstallContext, deadline: Deadline): Promise<SelinuxRule[]> {
+    const requiredRules = selinuxRules(pathsOf(operation));
+    const existingTypes = new Map(
+        (await operation.target.assets.selinuxRules(deadline)).map(({ pattern, type }) => [pattern, type]),
+    );
+    const conflicts = requiredRules.filter(({ pattern, type }) => (existingTypes.get(pattern) ?? type) !== type);
+    if (conflicts.length > 0) throw conflictingRulesError(operation, conflicts, existingTypes);
+    return requiredRules.filter(({ pattern }) => !existingTypes.has(pattern));
+}
+
+/** Refuses what `labelSelinux` would refuse, and changes nothing. */
+export const checkSelinuxLabels = onlyIf(
+    (operation: InstallContext) => canLabel(operation),
+    stage("checking SELinux rules", LABEL_LIMIT, async (operation: InstallContext, deadline: Deadline) => {
+        checkContainerPolicy(operation);
+        await findMissingRules(operation, deadline);
+    }),
+);
 
 /** Refuses a join whose labelling would fail. Only warns if `hooks.beforeAdd` may install the package first. */
 export function checkContainerPolicy(operation: InstallContext): void {

@@ -9,6 +9,7 @@ import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
 import { formatMiB } from "../../basics/text";
+import type { SurvivorConnection } from "../../cluster/survivor";
 import type { StoredArchive } from "../../model/recovery/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
@@ -24,8 +25,8 @@ const BACKUPS_KEPT = 5;
 /** The change that a backup belongs to, and whether the backup precedes or follows it. */
 export interface BackupTrigger {
     readonly when: "before" | "after";
-    /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */
-    readonly change: "add" | "remove" | "destroy" | "upgrade" | "reboot" | "backup";
+    /** `destroy`: the last controller's removal. `backup…`: no change; a user requested the backup. */
+    readonly change: "add" | "remove" | "destroy" | "upgrade" | "reboot" | "backup" | "backup-no-quorum";
     readonly newBundles?: BackupRequest["newBundles"];
 }
 
@@ -39,7 +40,8 @@ function fileNamePart(change: BackupTrigger["change"]): string {
 }
 
 /** What a backup needs of an operation. */
-type BackupOperation = Pick<Operation, "cluster" | "log" | "nodeName"> & {
+type BackupOperation = Pick<Operation, "log" | "nodeName"> & {
+    readonly cluster: SurvivorConnection;
     readonly inputs: Pick<NodeInputs, "backup">;
 };
 

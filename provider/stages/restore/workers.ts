@@ -28,10 +28,10 @@ const REDIRECT_STAGE = "redirecting the worker";
 const DELETE_NODE_STAGE = "deleting the worker's Node";
 
 /** Refuses to restart a worker with a drop-in that k0s rejects. A restore keeps the worker's flags and files. */
-export function checkWorkerDropIns(worker: HostContext, { plan }: RestoreContext): Promise<void> {
+export function checkWorkerDropIns(worker: HostContext, { plan, wasAlreadyChanged }: RestoreContext): Promise<void> {
     const isDowngraded = plan.downgradedWorkers.some(({ host }) => host === worker.hostFacts);
     return checkCurrentDropIns(
-        { ...worker, wasAlreadyChanged: true },
+        { ...worker, wasAlreadyChanged },
         { version: isDowngraded ? plan.version : undefined, flags: worker.hostFacts.units.worker?.args },
     );
 }
@@ -76,27 +76,37 @@ export const redirectWorker = loggedStage(
     REDIRECT_STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
-        const { target, inputs } = worker;
-        const path = `${inputs.dataDir}/kubelet.conf`;
-        const server = chooseApiServerUrl(worker, restoration);
-        const currentKubeconfig = (await target.readFile(path, deadline))?.toString() ?? "";
-        const kubeconfig = server === undefined ? currentKubeconfig : withServer(currentKubeconfig, server);
-        if (kubeconfig === undefined)
-            throw new RefusedError({
-                stage: REDIRECT_STAGE,
-                host: target.address,
-                what: `${path} does not name exactly one server`,
-                advice: "Edit that file so that it has one `server:` line, then run the command again.",
-            });
+        const { target } = worker;
+        const { path, server, kubeconfig } = await planRedirect(worker, restoration, deadline);
         await target.service("stop", "worker", deadline);
         await installStagedBinary(worker, restoration, deadline);
-        if (kubeconfig !== currentKubeconfig) await target.writeFile(path, kubeconfig, 0o600, deadline);
+        if (kubeconfig !== undefined) await target.writeFile(path, kubeconfig, 0o600, deadline);
         await startAndAwaitKubelet(worker, restoration, deadline);
         // A claim is a file by which restores detect each other. See `writeRestoreClaim` in hosts.ts.
         await deleteOldRestoreClaims(worker, restoration, deadline);
         return server === undefined ? "restarted" : `to ${server}`;
     },
 );
+
+/** Changes nothing. `kubeconfig` is the new content of `path`, or undefined if the file stays as it is. */
+export async function planRedirect(
+    worker: HostContext,
+    restoration: RestoreContext,
+    deadline: Deadline,
+): Promise<{ path: string; server: string | undefined; kubeconfig: string | undefined }> {
+    const { target, inputs } = worker;
+    const path = `${inputs.dataDir}/kubelet.conf`;
+    const server = chooseApiServerUrl(worker, restoration);
+    const current = (await target.readFile(path, deadline))?.toString() ?? "";
+    const kubeconfig = server === undefined ? current : withServer(current, server);
+    if (kubeconfig !== undefined) return { path, server, kubeconfig: kubeconfig === current ? undefined : kubeconfig };
+    throw new RefusedError({
+        stage: REDIRECT_STAGE,
+        host: target.address,
+        what: `${path} does not name exactly one server`,
+        advice: "Edit that file so that it has one `server:` line, then run the command again.",
+    });
+}
 
 /** Starts k0s, and waits until the kubelet has a Node and has renewed its Lease in the restored cluster. */
 async function startAndAwaitKubelet(

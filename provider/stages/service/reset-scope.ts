@@ -92,11 +92,11 @@ function unlessUnreadable<T>(read: Promise<T>): Promise<T | undefined> {
 }
 
 /** Refuses, before the operation changes anything, if the reset could not preserve the files that must be kept. */
-export async function requireResettable(machine: HostContext): Promise<void> {
+export async function requireResettable(machine: HostContext, etcdData?: string): Promise<void> {
     const { target, inputs, log } = machine;
     const deadline = Deadline.afterSeconds(inputs.timeouts.reset, "timeouts.reset");
     const report = await withProgressLog(log, STAGE, deadline, async () =>
-        target.checkReset(await planResetScope(machine, deadline), deadline),
+        target.checkReset({ ...(await planResetScope(machine, deadline)), etcdData }, deadline),
     );
     refuseIfBlocked(machine, STAGE, report);
     if (report.preserved === undefined) return;

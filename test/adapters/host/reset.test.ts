@@ -190,6 +190,14 @@ describeWithBothToolsets("the reset script", () => {
         assert.match(stderr, /refusing to clean \/srv: it belongs to the system/);
     });
 
+    it("counts the etcd data that a restore keeps", () => {
+        const prepare = `mkdir -p ${STORE} "$D/etcd/member"; mount -t tmpfs -o size=8k tmpfs ${STORE}
+            head -c 65536 /dev/zero >"$D/etcd/member/db"`;
+        assert.equal(run("check-reset", { prepare }).report.unpreservable, undefined);
+        const { report } = run("check-reset", { prepare, dirs: { etcdData: "/var/lib/k0s/etcd/member" } });
+        assert.match(report.unpreservable ?? "", /need \d+ KiB, .* has 8 KiB free/);
+    });
+
     for (const [title, store, reason] of [
         ["is too small", `mkdir ${STORE}; mount -t tmpfs -o size=8k tmpfs ${STORE}`, /need 64 KiB, .* has 8 KiB free/],
         ["is read-only", `mkdir ${STORE}; mount -t tmpfs -o ro tmpfs ${STORE}`, /is read-only/],

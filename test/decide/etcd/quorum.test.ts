@@ -72,7 +72,10 @@ describe("quorum", () => {
                 /`onLastController: "reset"`.*\n.* add another controller first/,
             ],
             [mayRemove({ ...live, healthy: 2 }), /recover the unhealthy controllers .* remove those/],
-            [mayRemove({ ...live, healthy: 1, targetHealthy: false }), /recover an unhealthy controller .*\n.* backup/],
+            [
+                mayRemove({ ...live, healthy: 1, targetHealthy: false }),
+                /recover an unhealthy controller .*\n.*pulumi-mke backup.*\n.*pulumi-mke restore/,
+            ],
             [mayRemove({ ...live, minControllers: 3 }), /lower `cluster\.minControllers`/],
             [mayRemove({ ...live, healthy: 2, minControllers: 2 }), /recover .*\nOr lower `cluster\.minControllers`/],
             [mayAdd({ ...joining, maxControllers: 3 }), /raise `cluster\.maxControllers`/],

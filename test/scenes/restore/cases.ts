@@ -333,7 +333,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         },
     },
     {
-        title: "leaves a worker with an invalid drop-in running, names the file, and redirects the worker in a rerun",
+        title: "refuses a worker with an invalid drop-in before any change, and redirects the worker in a rerun",
         async play(site, recovery) {
             const { sim } = site;
             const [invalid, valid] = [sim.getHost("w1"), sim.getHost("w2")];
@@ -345,6 +345,10 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await site.wait();
             const { daemon } = invalid.units;
             const attempt = { hosts: ["c2", "w1", "w2"], on: "c2", gone: ["c1"] };
+            await assert.rejects(recovery.restore(attempt), /runtime.toml is in containerd 1 format/);
+            assert.deepEqual(sim.getHost("c2").files.list("/var/lib/k0s"), []);
+            // Once the controller serves, the worker no longer holds up the others.
+            await recovery.restore({ ...attempt, hosts: ["c2"] });
             await assert.rejects(recovery.restore(attempt), /runtime.toml is in containerd 1 format/);
             assert.ok(invalid.units.daemon === daemon, "k0s was stopped");
             assert.match(valid.files.text("/var/lib/k0s/kubelet.conf") ?? "", restoredServer);

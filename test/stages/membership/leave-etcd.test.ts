@@ -349,7 +349,15 @@ describe("moving etcd leadership", () => {
                 looks += 1;
                 if (looks > 3) throw enough;
                 const { clusterId, memberId: own, leaderId: leader } = world.etcd;
-                return { clusterId, memberId: own, leaderId: leader, learner: false, version: "3.6", dbSize: 0 };
+                return {
+                    clusterId,
+                    memberId: own,
+                    leaderId: leader,
+                    learner: false,
+                    version: "3.6",
+                    dbSize: 0,
+                    revision: 1n,
+                };
             };
             const world: OperationFixture = buildOperation({ cluster: leading, etcd: { status } });
             await assert.rejects(

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { PASSPHRASE_ENV_VAR } from "../../../cli/backup";
+import { PASSPHRASE_ENV_VAR } from "../../../provider/model/recovery/restore";
 import { EXIT, type ExitCode } from "../../../cli/terminal";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { root } from "../support/root";

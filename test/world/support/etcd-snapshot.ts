@@ -14,19 +14,18 @@ export interface SnapshotContent {
     readonly members: readonly { readonly id: bigint; readonly name: string; readonly peerAddress: string }[];
     /** Additional keys and values, in revision order. The value `undefined` deletes the key. */
     readonly keys?: readonly (readonly [string, string | undefined])[];
+    /** The revision of the last write. */
+    readonly revision?: number;
 }
 
 /** Builds a minimal snapshot. `test/adapters/backup/snapshot.test.ts` also reads a snapshot of a real etcd. */
-export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent): Buffer {
-    // The cluster ID is the UID of the kube-system Namespace, which Kubernetes stores as protobuf (`metadata.uid`).
-    const namespace = protobufField(FIELD.metadata, protobufField(FIELD.uid, clusterId));
-    const storedNamespace = Buffer.concat([Buffer.from("k8s\0"), protobufField(FIELD.raw, namespace)]);
-    const writes = [["/registry/namespaces/kube-system", storedNamespace] as const, ...keys];
+export function etcdSnapshot({ clusterId, members, keys = [], revision: last = 0 }: SnapshotContent): Buffer {
+    const writes = [["/registry/namespaces/kube-system", storedNamespace(clusterId)] as const, ...keys];
     const revisions = writes.map(([key, value], index): KeyValuePair => {
         // A bbolt key is the revision (written over "12345678"), "_", the sub-revision, and "t" for a deletion.
         const revision = Buffer.from(`12345678_\0\0\0\0\0\0\0\0${value === undefined ? "t" : ""}`);
         // etcd's first write has revision 2.
-        revision.writeBigUInt64BE(BigInt(index + 2));
+        revision.writeBigUInt64BE(BigInt(index === keys.length ? Math.max(last, index + 2) : index + 2));
         return [revision, Buffer.concat([protobufField(FIELD.key, key), protobufField(FIELD.value, value ?? "")])];
     });
     const memberEntries = members.map(({ id, name, peerAddress }): KeyValuePair => {
@@ -47,6 +46,12 @@ export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent)
     meta.writeBigUInt64LE(BigInt(ROOT_PAGE), 32);
     meta.writeBigUInt64LE(BigInt(ROOT_PAGE + root.length / PAGE_SIZE), 56);
     return Buffer.concat([meta, root, createHash("sha256").update(meta).update(root).digest()]);
+}
+
+/** The cluster ID is the UID of the kube-system Namespace, which Kubernetes stores as protobuf (`metadata.uid`). */
+export function storedNamespace(clusterId: string): Buffer {
+    const namespace = protobufField(FIELD.metadata, protobufField(FIELD.uid, clusterId));
+    return Buffer.concat([Buffer.from("k8s\0"), protobufField(FIELD.raw, namespace)]);
 }
 
 /** Encodes a length-delimited field (wire type 2). The length is a varint of at most two bytes. */

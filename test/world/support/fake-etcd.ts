@@ -18,8 +18,17 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides
         members: async () => ({ clusterId: state.clusterId, members: state.members }),
         status: async () => {
             const { memberId, clusterId, leaderId } = state;
-            return { memberId, clusterId, leaderId, learner: false, version: "3.6.14", dbSize: 3_000_000 };
+            return {
+                memberId,
+                clusterId,
+                leaderId,
+                learner: false,
+                version: "3.6.14",
+                dbSize: 3_000_000,
+                revision: 1n,
+            };
         },
+        readLocalClusterId: async () => undefined,
         alarms: async () => [],
         removeMember: async (id) => {
             const before = state.members;

@@ -4,6 +4,7 @@
 #   DISPOSABLE                     files that are deleted with k0s; for a directory, the directory but not its content
 #   LOGS                           path prefixes of logs, which are moved wherever in the directories they are
 #   KEYS                           keys and manifests; copied, so that k0s can still start if the reset is interrupted
+#   ETCD_DATA                      optional; a directory that fence.sh will move, which only counts towards the space
 # and PRESERVE_DIR, which gets a new subdirectory for each run that saves something.
 # shellcheck disable=SC2154 # data and kubelet are set by lib-directories.sh
 
@@ -106,6 +107,7 @@ require_preservable() {
     store_mount=$(mount_of "$store")
     measured='' needed=0
     each_to_preserve measure
+    [ ! -d "${ETCD_DATA:-}" ] || measure move "$(resolved "$ETCD_DATA")"
     [ -n "$measured" ] || return 0
     ! is_emptied "$store" || blocked unpreservable "$store is inside a directory that the reset empties"
     [ -d "$store" ] || blocked unpreservable "$store is not a directory"

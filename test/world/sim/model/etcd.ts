@@ -11,6 +11,8 @@ export interface EtcdMember {
     name: string;
     readonly peerAddress: string;
     learner: boolean;
+    /** The revision that a lagging member reports. */
+    stalledAt?: number;
 }
 
 /** The running etcd process of one host. */

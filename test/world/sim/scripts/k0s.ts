@@ -33,7 +33,8 @@ export const K0S_SCRIPTS = {
 
     /** Keeps the newest `KEEP` archives and the archive `SPARE`. With a `KEEP` of 0, the archive is only for download. */
     async backup(host, args) {
-        const daemon = await requireHealthyController(host, args);
+        // etcd serves a snapshot without quorum.
+        const daemon = await requireHealthyController(host, args, { needsQuorum: false });
         const content = createArchive(daemon, args);
         const { files } = host;
         const directory = args.get("DIRECTORY");
@@ -115,7 +116,11 @@ export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string
 }
 
 /** Fails as the `k0s` command does unless the host runs a controller whose etcd member can commit a write. */
-async function requireHealthyController(host: SimHost, args: ScriptArguments): Promise<ControllerDaemon> {
+async function requireHealthyController(
+    host: SimHost,
+    args: ScriptArguments,
+    { needsQuorum } = { needsQuorum: true },
+): Promise<ControllerDaemon> {
     requireK0sBinary(host.files, args.get("K0S"));
     const { daemon } = host.units;
     if (!(daemon instanceof ControllerDaemon) || !daemon.isStatusAvailable || daemon.member === undefined) {
@@ -125,7 +130,7 @@ async function requireHealthyController(host: SimHost, args: ScriptArguments): P
     }
     try {
         if (!daemon.alive) throw new EtcdError(GRPC.unavailable, "request timed out");
-        await daemon.cluster?.etcd.waitForCommit(daemon.member.id);
+        if (needsQuorum) await daemon.cluster?.etcd.waitForCommit(daemon.member.id);
     } catch (error) {
         throw error instanceof EtcdError ? new ScriptFailure(`Error: ${error.message}`) : error;
     }

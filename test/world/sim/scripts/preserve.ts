@@ -7,7 +7,8 @@ import { joinLines, type ScriptArguments, type ScriptHandler } from "./handler";
 export const checkReset: ScriptHandler = (host, args) => {
     const report = pathsToPreserve(host, args).map((path) => `preserved\t${path}`);
     const preserveDir = args.get("PRESERVE_DIR");
-    if (report.length > 0 && host.files.isFile(preserveDir))
+    const keepsEtcdData = "ETCD_DATA" in args.all && host.files.exists(args.get("ETCD_DATA"));
+    if ((report.length > 0 || keepsEtcdData) && host.files.isFile(preserveDir))
         report.push(`unpreservable\t${preserveDir} is not a directory`);
     return report;
 };

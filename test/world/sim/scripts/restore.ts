@@ -50,12 +50,16 @@ export function createArchive(daemon: ControllerDaemon, args: ScriptArguments): 
     cluster.backups.push(cluster.store.copy());
     const keys = snapshotKeys(cluster, daemon);
     keys.push(["/simulation", reference]);
+    const revision = daemon.member?.stalledAt ?? cluster.store.currentRevision;
     const entries = [
         entry("pulumi-mke/manifest.json", args.all["MANIFEST"]),
         copiedEntry("pulumi-mke/k0scontroller.service", unit.file),
         entry("pulumi-mke/image-bundles", joinLines(omittedBundleLines)),
         ...referencedFiles.map((path) => copiedEntry(`pulumi-mke/files${path}`, path)),
-        entry("etcd-snapshot.db", etcdSnapshot({ clusterId: cluster.id, members: cluster.etcd.members, keys })),
+        entry(
+            "etcd-snapshot.db",
+            etcdSnapshot({ clusterId: cluster.id, members: cluster.etcd.members, keys, revision }),
+        ),
         ...dataFiles.map((path) => copiedEntry(posix.relative(config.dataDir, path), path)),
         entry(OBJECTS_REFERENCE_PATH, reference),
         entry("k0s.yaml", JSON.stringify(config.raw)),

@@ -1,4 +1,6 @@
 /** The methods of etcd's Cluster, Maintenance and KV services that the simulation supports. Field names follow `rpc.proto`. */
+import { KUBE_SYSTEM_KEY } from "../../../../provider/adapters/backup/snapshot";
+import { storedNamespace } from "../../support/etcd-snapshot";
 import type { SimCluster } from "../k0s/cluster";
 import type { ControllerDaemon } from "../k0s/controller";
 import { embeddedEtcdVersion } from "../k0s/releases";
@@ -80,8 +82,13 @@ const MAINTENANCE: Service = {
 
 /** Supports reads, the deletion of single keys, and transactions that compare `mod_revision`. */
 const KV: Service = {
-    range: async (receiver, { key, range_end: end, limit }) => {
-        await requireCommit(receiver);
+    range: async (receiver, { key, range_end: end, limit, serializable }) => {
+        if (serializable !== true) await requireCommit(receiver);
+        if (String(key) === KUBE_SYSTEM_KEY) {
+            const value =
+                receiver.cluster.etcdValues.get(KUBE_SYSTEM_KEY)?.value ?? storedNamespace(receiver.cluster.id);
+            return { header: responseHeader(receiver), kvs: [{ key, value }], count: 1 };
+        }
         if (end instanceof Buffer && end.length > 0) {
             const { encryption, etcdValues } = receiver.cluster;
             const own = [...etcdValues].map(([name, { value }]) => ({ key: Buffer.from(name), value }));
@@ -138,7 +145,7 @@ async function commitWrite(receiver: Receiver, description: string, write: () =>
 }
 
 function responseHeader({ cluster, etcd, member }: Receiver): Message {
-    const revision = cluster.store.currentRevision;
+    const revision = member.stalledAt ?? cluster.store.currentRevision;
     return { cluster_id: etcd.id.toString(), member_id: member.id.toString(), revision, raft_term: etcd.term };
 }
 
