@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { formatMessage } from "../provider/basics/message";
 import { InputError, isFailure, messageOf, REFUSAL } from "../provider/basics/errors";
-import { formatCount, printable } from "../provider/basics/text";
+import { formatCount, formatList, printable } from "../provider/basics/text";
 import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
 import { REMOVE_UNREACHABLE_ENV } from "../provider/model/program/intent";
@@ -110,7 +110,8 @@ function describeBackupAndLosses({ backup, plan }: RestorePreview, now: number):
 function listSteps({ plan }: RestorePreview): string[] {
     const { controllersToFence, workers, downgradedWorkers, resetWorkers, blankWorkers, progress, version } = plan;
     const { host } = plan.target.inputs;
-    const formatHosts = (nodes: typeof controllersToFence): string => nodes.map(({ inputs }) => inputs.host).join(", ");
+    const formatHosts = (nodes: typeof controllersToFence): string =>
+        formatList(nodes.map(({ inputs }) => inputs.host));
     // `progress` is how far an earlier, interrupted run of this restore got: "none", "unpacked" or "serving".
     const steps = [
         controllersToFence.length > 0 &&

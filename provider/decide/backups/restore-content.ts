@@ -6,6 +6,7 @@
  * (`keys.backup`) and the target's `files` input (`keys.inputs`). The backup's file takes precedence.
  */
 import { formatMessage } from "../../basics/message";
+import { formatList } from "../../basics/text";
 import { keysForResource } from "../../model/settings/encryption";
 import type { SecretSample } from "../../model/recovery/restore";
 import { preflightFor, preflightProblems } from "../host/preflight";
@@ -59,7 +60,7 @@ export function refuseMissingFiles(situation: RestoreSituation): Refusal | undef
         .map(({ path }) => path);
     if (missing.length === 0 || target.inputs.hooks.beforeAdd.length > 0) return undefined;
     return {
-        ...refuse(`k0s.yaml requires files that the backup does not contain: ${missing.join(", ")}`, []),
+        ...refuse(`k0s.yaml requires files that the backup does not contain: ${formatList(missing)}`, []),
         advice: `Provide them in \`files\` of ${target.inputs.host}, with the content that they had when the backup was taken.`,
     };
 }
@@ -72,7 +73,7 @@ export function refuseMissingEncryptionKeys(situation: RestoreSituation): Refusa
     if (missingKeys.length === 0) return undefined;
     return {
         ...refuse(
-            `the backup's Secrets are stored with ${missingKeys.join(", ")}, which ${keys.path} in \`files\` lacks`,
+            `the backup's Secrets are stored with ${formatList(missingKeys)}, which ${keys.path} in \`files\` lacks`,
             [],
         ),
         advice: "Add the keys and providers that the cluster used when the backup was taken.",

@@ -10,6 +10,7 @@ import { apiServerOf, splitHostPort } from "../../adapters/k0s/api-address";
 import { withServer } from "../../adapters/kube/kubeconfig";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { formatList } from "../../basics/text";
 import { readCluster } from "../../cluster/cluster-view";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { ClusterConnection } from "../../cluster/helper";
@@ -171,6 +172,6 @@ export const deleteWorkerNode = loggedStage(
             return { done: nodes.map(({ name }) => name) };
         });
         await deleteOldRestoreClaims(worker, restoration, deadline);
-        return deletedNames.length === 0 ? nothingToDo("it has none") : deletedNames.join(", ");
+        return deletedNames.length === 0 ? nothingToDo("it has none") : formatList(deletedNames);
     },
 );

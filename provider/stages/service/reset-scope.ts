@@ -11,6 +11,7 @@ import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { recover, RefusedError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
+import { formatList } from "../../basics/text";
 import { tryReadYaml } from "../../cluster/config-files";
 import { describeForeignContent } from "../../decide/host/directories";
 import { classifyFiles } from "../../decide/host/reset-files";
@@ -100,7 +101,7 @@ export async function requireResettable(machine: HostContext, etcdData?: string)
     );
     refuseIfBlocked(machine, STAGE, report);
     if (report.preserved === undefined) return;
-    log.line(`the reset will preserve ${report.preserved.join(", ")} in ${PRESERVE_DIRECTORY}`);
+    log.line(`the reset will preserve ${formatList(report.preserved)} in ${PRESERVE_DIRECTORY}`);
 }
 
 /** Logs which files the reset or cleanup script preserved or skipped, and throws if the script had to stop. */
@@ -108,10 +109,10 @@ export function handleResetReport(machine: HostContext, stage: string, report: R
     const { log, inputs } = machine;
     const { preserved, destination = PRESERVE_DIRECTORY, untouched } = report;
     if (preserved !== undefined) {
-        log.line(`preserved in ${destination} on ${inputs.host} (root only): ${preserved.join(", ")}`, "quiet");
+        log.line(`preserved in ${destination} on ${inputs.host} (root only): ${formatList(preserved)}`, "quiet");
     }
     refuseIfBlocked(machine, stage, report);
-    if (untouched !== undefined) log.warn(`the reset did not erase ${untouched.join(", ")}`);
+    if (untouched !== undefined) log.warn(`the reset did not erase ${formatList(untouched)}`);
 }
 
 function refuseIfBlocked({ inputs }: HostContext, stage: string, report: ResetReport): void {
@@ -120,7 +121,7 @@ function refuseIfBlocked({ inputs }: HostContext, stage: string, report: ResetRe
     if (mounted !== undefined) {
         throw new RefusedError({
             ...errorContext,
-            what: `cannot unmount ${mounted.join(", ")}`,
+            what: `cannot unmount ${formatList(mounted)}`,
             advice: "The reset stopped to protect the mounted data. Unmount it or reboot the host, then run again.",
         });
     }
