@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
+import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { sha256Hex } from "../../../provider/basics/hash";
 import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
@@ -37,6 +38,15 @@ describeWithBothToolsets("a copy that cannot be synced to disk", () => {
         const values = { DATA_DIR: "/var/lib/k0s", DIRECTORY: "/srv/disk" };
         const { exitCode, seen } = runInNamespace("fence", values, prepare, `cat ${member}/db || true`);
         assert.deepEqual([exitCode, seen], [1, ["db"]]);
+    });
+
+    it("stops a reset, and does not replace the file that it preserves", () => {
+        const prepare = `${FAILING_SYNC} mkdir -p /var/lib/pulumi-mke; mount -t tmpfs tmpfs /var/lib/pulumi-mke
+            echo mine >/var/lib/k0s/notes`;
+        const values = { K0S: "", ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "here") };
+        const { stdout, seen } = runInNamespace("clean-up", values, prepare, "cat /var/lib/k0s/notes || true");
+        assert.deepEqual(seen, ["mine"]);
+        assert.match(stdout, /unpreservable[^]*Input\/output error/);
     });
 
     it("is not reported as the copy of a file that is about to be overwritten", () => {

@@ -81,13 +81,6 @@ $LOGS
 END
 }
 
-# Prints `<id> <options>` of the mount that holds a resolved path.
-mount_of() {
-    TARGET=$(as_kernel "$1") awk '
-        ($5 == "/" || index(ENVIRON["TARGET"] "/", $5 "/") == 1) && length($5) >= longest { longest = length($5); found = $1 " " $6 }
-        END { print found }' /proc/self/mountinfo
-}
-
 # A move within one mount is a rename and needs no space.
 measure() {
     ! has_line "$measured" "$2" || return 0
@@ -126,7 +119,7 @@ save() {
     fi
     error=$({
         mkdir -p "$saved_in${2%/*}" &&
-            if [ "$1" = copy ]; then cp -p "$2" "$saved_in$2"; else mv -f "$2" "$saved_in$2"; fi
+            if [ "$1" = copy ]; then cp -p "$2" "$saved_in$2" && sync_tree "$saved_in$2"; else move_synced "$2" "$saved_in$2"; fi
     } 2>&1) || blocked unpreservable "$2: $error"
     report preserved "$2"
 }
@@ -135,5 +128,4 @@ preserve_files() {
     require_preservable 86400
     saved_in=''
     each_to_preserve save
-    [ -z "$saved_in" ] || limited 20 sync -f "$saved_in" 2>/dev/null || true
 }
