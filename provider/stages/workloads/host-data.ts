@@ -48,7 +48,8 @@ async function readHostPaths(
     const mayHaveLostPods = host !== undefined && (!node.ready || node.unschedulable);
     const pods = await (mayHaveLostPods ? workloads.allPods() : workloads.podsOn(node.name));
     const isHere = (pod: WorkloadPod): boolean => pod.nodeName === node.name;
-    const users = [...pods.filter((pod) => !isHere(pod) && mayHaveMovedFrom(node, pod)), ...pods.filter(isHere)]
+    const podsHere = pods.filter(isHere);
+    const users = [...pods.filter((pod) => !isHere(pod) && mayHaveMovedFrom(node, pod, podsHere)), ...podsHere]
         .filter(({ ownerKind, mirror }) => ownerKind !== "DaemonSet" && !mirror)
         .flatMap((pod) => (pod.writableHostPaths ?? []).map((path) => ({ path, pod })))
         .filter(({ path }) => !isSystemPath(path, inputs));

@@ -5,6 +5,7 @@ import { advisedOverride, describeScenes, type SceneCase } from "../../world/eng
 import { isCordon, isEviction, ran, type Scene } from "../../world/engine/scene";
 import { type App, type AppOptions, RESOURCES } from "../../world/sim";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
+import { readyCondition } from "../../world/sim/k0s/objects";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2" } } as const;
 const SHRUNK = { pools: { pool: "- w2" } };
@@ -244,6 +245,24 @@ describeScenes("data without a bound claim or a Node", __filename, [
             await scene.wait(600);
             assert.deepEqual(namedIn(await scene.tryUp(SHRUNK)), ["db", "files", "mon"]);
         }),
+    ),
+    sceneCase(
+        "a pod that moved in an outage keeps a node whose Ready status has changed again since",
+        async (scene) => {
+            addWithFiles(scene, { ...FILES, name: "stranger", on: ["w2"] });
+            const { pods } = addWithFiles(scene, FILES);
+            const { name = "", namespace } = pods[0]?.object.metadata ?? {};
+            scene.apps.add({ name: "csi", kind: "DaemonSet" });
+            await scene.wait(120);
+            scene.sim.getHost("w1").stopService();
+            await scene.wait(600);
+            // A kubelet that returns without a pod network reports NotReady, and removes the evicted pods.
+            const { cluster } = scene.sim;
+            cluster.store.patchStatus(RESOURCES.nodes, "w1", { conditions: [readyCondition(false, cluster.now())] });
+            cluster.store.delete(RESOURCES.pods, name, namespace);
+            await scene.wait(120);
+            assert.deepEqual(namedIn(await scene.tryUp(SHRUNK)), ["files"]);
+        },
     ),
     sceneCase("the retry of a killed drain does not blame a pod that has always run elsewhere", async (scene) => {
         addWithFiles(scene, { ...FILES, on: ["w2"] });
