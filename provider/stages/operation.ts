@@ -3,6 +3,7 @@ import type { HostVolumes } from "../adapters/host/host-volumes";
 import type { RefusedObstacle } from "../decide/health/obstacles";
 import type { RecordedNode } from "../decide/identity/recorded-nodes";
 import type { NodeInCluster } from "../decide/rollout/unfinished-update";
+import type { HostSetup } from "../decide/undeclared/undeclared";
 import type { RunBackups } from "../model/recovery/backups";
 import type { ClusterFacts, Member, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
@@ -151,6 +152,8 @@ export interface Peers {
     findNode(node: NodeObject): PeerNode | undefined;
     /** Opens the peer, unless this run has seen cloud-init's result for the current boot of its Node. */
     hasCloudInitFailed(peer: PeerNode, node: NodeObject | undefined): Promise<boolean>;
+    /** What this run has read of the successors' hosts. Shared by the run's operations. */
+    readonly hostSetups: Map<string, Promise<HostSetup | undefined>>;
     /** Whether this run may still update another controller. */
     hasPendingControllers(): boolean;
     /** The changes of settings that this run has made on controllers. Shared by the run's operations. */
@@ -178,6 +181,9 @@ export const NO_PEERS: Peers = {
     listControllers: () => [],
     findNode: () => undefined,
     hasCloudInitFailed: () => Promise.resolve(false),
+    get hostSetups() {
+        return new Map();
+    },
     hasPendingControllers: () => false,
     get changes() {
         return [];

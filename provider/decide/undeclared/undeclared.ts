@@ -33,6 +33,8 @@ export interface NodeSetup {
     readonly fileSettings: readonly LocalSetting[];
 }
 
+export type HostSetup = Pick<NodeSetup, "host" | "fileSettings">;
+
 /** What a new node has, or would have. */
 export interface Supply {
     /** The program's choices. Another value replaces the old node's, because the program's own edit is intended. */

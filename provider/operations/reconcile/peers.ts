@@ -50,6 +50,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
                 if (facts === undefined || facts.runsCloudInit === true) probes.delete(key);
             }
         },
+        hostSetups: run.clusterOf(clusterId).hostSetups,
         hasPendingControllers: () =>
             program.nodes().some(({ kind, owner, component, progress }) => {
                 if (kind !== "controller" || owner === inputs.owner) return false;

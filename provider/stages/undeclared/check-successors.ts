@@ -7,7 +7,7 @@ import { isAwaitingCloudProvider, isStillStarting } from "../../decide/join/new-
 import { describeSettings, giveUpAdvice, keepAdvice, lackingSettingsWarning } from "../../decide/undeclared/describe";
 import { enablesCloudProvider } from "../../decide/undeclared/flags";
 import { findLabelsOfHomeless, withNeeds } from "../../decide/undeclared/needs";
-import { declaredBy, findLacking, listSettings, type Supply } from "../../decide/undeclared/undeclared";
+import { declaredBy, findLacking, type HostSetup, listSettings, type Supply } from "../../decide/undeclared/undeclared";
 import { workingDaemonSets } from "../../decide/workloads/losses";
 import { findNewestController, selectNewSuccessors } from "../../decide/workloads/successors";
 import { haveCommonAddress } from "../../model/addresses";
@@ -86,6 +86,7 @@ export const checkSuccessorDropIns = stage(
             if (verdict === undefined || listNeeded(verdict).length === 0) return verdict;
             // `verifySuccessors` has waited for one successor only, which may be an older node of the pool.
             await awaitDaemonSets(operation, successors, deadline);
+            operation.peers.hostSetups.clear();
             return compare();
         };
         return refuseOrWarn(operation, DROP_INS_STAGE, compareWhenStarted());
@@ -235,7 +236,7 @@ async function readSupply(
     wanted: readonly LocalSetting[],
     deadline: Deadline,
 ): Promise<Supply> {
-    const { cluster, clusterFacts, inputs, log, nodeName } = operation;
+    const { cluster, clusterFacts, inputs, log, nodeName, peers } = operation;
     const role = peer?.inputs.role ?? inputs.role;
     const declared = peer === undefined ? [] : declaredBy(peer.inputs);
     const onHost = findLacking(wanted, { declared, present: [] }).filter(
@@ -243,10 +244,18 @@ async function readSupply(
     );
     const warnOfHost = (reason: string): void => log.warn(`could not read the settings of ${name}: ${reason}`);
     if (peer === undefined && onHost.length > 0) warnOfHost("this run does not include its resource");
-    const setup =
-        peer && onHost.length > 0
-            ? await bestEffort(readHostSetup(peer, cluster.config), (error) => warnOfHost(reasonOf(error)))
-            : undefined;
+    // Each node that leaves may ask every new host. So a host that lacked all this earlier in the run is not read again.
+    const recallOrRead = async (host: PeerNode): Promise<HostSetup | undefined> => {
+        const key = `${plannedNode?.uid ?? name} ${wanted.some(isDropIn) ? DROP_INS_STAGE : STAGE}`;
+        const known = await peers.hostSetups.get(key);
+        const had = known && listSettings({ role, node: plannedNode, ...known });
+        if (had && findLacking(onHost, { declared: [], present: had }).length === onHost.length) return known;
+        const reading = bestEffort(readHostSetup(host, cluster.config), (error) => warnOfHost(reasonOf(error)));
+        const shared = reading.catch(() => undefined);
+        peers.hostSetups.set(key, shared);
+        return reading;
+    };
+    const setup = peer && onHost.length > 0 ? await recallOrRead(peer) : undefined;
     const node = plannedNode && (await cluster.kube.node(name));
     const present = listSettings({ role, node, host: undefined, fileSettings: [], ...setup });
     const needsProviderId =
@@ -264,10 +273,7 @@ async function readSupply(
     };
 }
 
-async function readHostSetup(
-    peer: PeerNode,
-    config: unknown,
-): Promise<{ host: HostOperation["hostFacts"]; fileSettings: LocalSetting[] }> {
+async function readHostSetup(peer: PeerNode, config: unknown): Promise<HostSetup> {
     const host = await peer.open();
     const fileSettings = await readFileSettings(host, { role: peer.inputs.role, config }, commandDeadline());
     return { host: host.hostFacts, fileSettings };

@@ -530,6 +530,28 @@ describeScenes("a node's undeclared settings", __filename, [
         },
     },
     {
+        title: "a new host is read as often for settings that it lacks, however many workers it may succeed",
+        start: { ...start, pools: { pool: "w1 w2 w3" } },
+        async play(scene) {
+            const probed: string[] = [];
+            scene.sim.world.requests.intercept(({ type, what, host }) => {
+                if (type === "ssh" && what === "probe") probed.push(host);
+            });
+            const countProbes = async (leaving: readonly string[], hosts: string, name: string): Promise<number> => {
+                for (const { files } of leaving.map((one) => scene.sim.getHost(one))) {
+                    files.write(LIMITS, "[Service]\nLimitNOFILE=4096\n", 0o644);
+                    files.write(GVISOR, "version = 3\n", 0o644);
+                }
+                await scene.up(workers(hosts));
+                assert.equal(scene.log.filter((line) => UNDECLARED.test(line)).length, 2 * leaving.length);
+                return probed.splice(0).filter((host) => host === name).length;
+            };
+            const besideThree = await countProbes(["w1", "w2", "w3"], "w4 w5 w6", "w4");
+            scene.addMachine("w7");
+            assert.equal(besideThree, await countProbes(["w4"], "w7 w5 w6", "w7"));
+        },
+    },
+    {
         title: "a join is refused before any change if the host lacks container-selinux, and so is its live preview",
         start: { ...start, beforeAdoption: enforceSelinux },
         async play(scene) {
