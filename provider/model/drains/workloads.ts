@@ -185,7 +185,7 @@ export interface ObservedWorkload extends RecordedWorkload {
     readonly pods: readonly WorkloadPod[];
     /** A running or Pending pod of a Job that is named after the workload, such as one that clones a replica. */
     readonly jobPod?: WorkloadPod | undefined;
-    /** Why the dry run of its next pod failed, before a removal's drain that would evict all Ready pods. Not redacted. */
+    /** Why the dry run of its next pod failed, before a drain that would evict all Ready pods. Not redacted. */
     readonly createFailure?: string | undefined;
     /** Of the ReplicaSet of its Ready pods. Read only before such a drain. */
     readonly replicaFailure?: ReplicaFailure | undefined;

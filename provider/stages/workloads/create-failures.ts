@@ -1,3 +1,4 @@
+import type { Kube } from "../../adapters/kube";
 import { responseOf } from "../../adapters/kube/errors";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
@@ -6,13 +7,16 @@ import { readyPods } from "../../decide/workloads/recovery";
 import type { ObservedWorkload, ReplicaFailure, WorkloadPod } from "../../model/drains/workloads";
 import { STAGE, type Subject } from "./refuse-losses";
 
+export type DrainedNode = Pick<Subject, "inputs" | "nodeName" | "isDryRun">;
+
 /**
  * Adds `replicaFailure` and `createFailure` to the workloads that have all their Ready pods on this Node. A ReplicaSet that
  * lacks no pod reports a failure only after the eviction, so its next pod is created as a dry run. That calls admission
  * webhooks, which a preview must not.
  */
 export async function withCreateFailures(
-    { cluster: { kube }, inputs, nodeName, isDryRun = false }: Subject,
+    kube: Kube,
+    { inputs, nodeName, isDryRun = false }: DrainedNode,
     workloads: readonly ObservedWorkload[] = [],
 ): Promise<readonly ObservedWorkload[]> {
     const deadline = Deadline.afterSeconds(inputs.timeouts.api);

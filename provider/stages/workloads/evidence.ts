@@ -122,8 +122,7 @@ export async function readEvictionEvidence(
     // If an earlier attempt has begun this drain, the pods that it evicted may be waiting for this Node.
     const isResumed =
         records.some((record) => record.nodeName === nodeName) && (await kube.node(nodeName))?.unschedulable;
-    const checkedPods =
-        isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
+    const checkedPods = isResumed === true ? [] : evictablePods;
     const unrecovered = (await Promise.all(records.map((record) => readUnrecovered(kube, record)))).flat();
     const workloads = await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval });
     return {

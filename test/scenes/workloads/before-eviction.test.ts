@@ -17,6 +17,7 @@ const all = { drain: { timeout: 20 } };
 const REPLACE_BOTH = { pools: { pool: "w3 w4" }, all };
 const REPLACE_W1 = { pools: { pool: "w3 w2" }, all };
 const REPLACE_ONE = { pools: { pool: "w3" }, all };
+const REBOOT = { args: { pool: { maintenance: { id: "1", reboot: "always" } } }, all } as const;
 const PINNED = /pod default\/vpn-\S+ is pinned to the Node name w1/;
 const VPN = { name: "vpn", on: ["w1"], nodeSelector: { [HOSTNAME]: "w1" } };
 const POD_SECURITY = 'pods "web-1" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
@@ -259,6 +260,35 @@ describeScenes("the checks before an eviction", __filename, [
             assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
         },
     })),
+    {
+        title: "keep the last pod of a ReplicaSet with a ReplicaFailure in a reboot too",
+        start,
+        async play(scene) {
+            const web = await addWithLastPod(scene, "denied");
+            assert.equal(await scene.preview(REBOOT), "");
+            assert.match(scene.warnings, /the drain of Node w1 would be refused now: .*ReplicaFailure: denied/);
+            assert.match(await scene.tryUp(REBOOT), /cannot create another \(ReplicaFailure: denied\)/);
+            assert.equal(hasEvicted(scene), false);
+            web.createError = undefined;
+            await scene.wait(20);
+            await scene.up(REBOOT);
+            assert.equal(web.minServing, 1);
+        },
+    },
+    {
+        title: "keep a pod whose next one violates PodSecurity in a reboot too, and only warn without protection",
+        start,
+        async play(scene) {
+            scene.apps.add({ name: "web", on: ["w1"] });
+            rejectPods(scene, 403, POD_SECURITY);
+            assert.equal(await scene.preview(REBOOT), "");
+            assert.doesNotMatch(scene.warnings, /PodSecurity/);
+            assert.match(await scene.tryUp(REBOOT), /cannot create another \(dry run: .*violates PodSecurity/);
+            assert.equal(hasEvicted(scene), false);
+            await scene.up({ ...REBOOT, all: { drain: { protection: "none" } } });
+            assert.match(scene.warnings, /cannot create another/);
+        },
+    },
     {
         title: "only warn of a ReplicaFailure for a quota that the eviction frees",
         start,
