@@ -26,6 +26,7 @@ const comparisons = new Queue(1);
 export async function recordIfCutOff(operation: Operation, node: NodeObject): Promise<void> {
     const { cluster, handover } = operation;
     if (!protectsWorkloads(handover) || handover.pendingSuccessor === undefined) return;
+    if ((handover.pendingSuccessor.inputs ?? operation.inputs).waitFor === "registered") return;
     const key = RECORD_ANNOTATION_PREFIX + shortHash(handover.pendingSuccessor.owner);
     const record = async ({ kube } = cluster): Promise<void> => {
         if (await isCutOff(operation, node)) await kube.annotateCluster({ [key]: String(kube.now()) });

@@ -171,6 +171,16 @@ describeScenes("a new worker whose pods no other node reaches", __filename, [
         },
     },
     {
+        title: 'with waitFor: "registered" does not wait for a test of the node that is deleted first',
+        start: { ...START, args: { pool: { waitFor: "registered" } }, per: { w1: { triggers: ["1"] } } },
+        async play(scene) {
+            cutOff(scene, "w1");
+            const began = scene.sim.now;
+            await scene.up({ per: { w1: { triggers: ["2"] } } });
+            assert.deepEqual([scene.erased, scene.sim.now - began < 30], [["w1"], true]);
+        },
+    },
+    {
         title: 'joins if it has waitFor: "registered" @long',
         start: START,
         async play(scene) {
