@@ -13,6 +13,34 @@ EOT
 chmod +x /run/fake/sync
 `;
 
+/** Like the `sync` of uutils 0.12, it ignores its paths without `-d`. Flushing everything would wait for a dead NFS server. */
+const UUTILS_SYNC = `mkdir -p /srv/disk
+cat >/run/fake/sync <<'EOT'
+#!/bin/sh
+case $1 in
+--version) echo 'sync (uutils coreutils) 0.12.0' ;;
+-d) echo paths >>/srv/synced ;;
+*) echo everything >>/srv/synced ;;
+esac
+EOT
+chmod +x /run/fake/sync
+`;
+
+describeWithBothToolsets("the sync of uutils", () => {
+    const file = { FILE: "/srv/disk/file", MODE: "0600", SIZE: "0" };
+    for (const [script, values] of [
+        ["write-file", { ...file, CONTENT: "" }],
+        ["upload-finish", { ...file, TEMPORARY: "/srv/disk/old", OWNER: "0:0", NEW: "", SHA256: sha256Hex("") }],
+        ["keep-copies", { FILES: "/srv/disk/old", PRESERVE_DIR: "/srv/disk" }],
+    ] as const) {
+        it(`flushes no other file system in ${script}`, () => {
+            const prepare = `${UUTILS_SYNC} : >/srv/disk/old`;
+            const { exitCode, seen } = runInNamespace(script, values, prepare, "sort -u /srv/synced");
+            assert.deepEqual([exitCode, seen], [0, ["paths"]]);
+        });
+    }
+});
+
 describeWithBothToolsets("a copy that cannot be synced to disk", () => {
     it("does not get the name of an upload", () => {
         const values = { TEMPORARY: "/srv/disk/.upload", FILE: "/srv/disk/file", MODE: "0600", OWNER: "0:0", NEW: "" };

@@ -1,19 +1,24 @@
 #!/bin/sh
-# A copy must survive a power cut before its original is deleted or overwritten. A `sync` that takes no paths ignores them,
-# and flushes every file system.
+# A copy must survive a power cut before its original is deleted or overwritten. A `sync` too old to take paths ignores
+# them, and flushes every file system.
+
+# Without -d, uutils does that too. It would then wait for any dead NFS server, and report no error.
+sync_option() {
+    case $(sync --version 2>/dev/null) in *uutils*) printf %s -d ;; *) printf %s -- ;; esac
+}
 
 # sync_name PATH: writes the directory entries that lead to the path to disk. Some file systems cannot sync a directory.
 sync_name() {
     set -- "${1%/*}"
     while [ "${1%/*}" != "$1" ]; do set -- "${1%/*}" "$@"; done
     shift
-    sync / "$@" 2>/dev/null || true
+    sync "$(sync_option)" / "$@" 2>/dev/null || true
 }
 
 # sync_tree PATH: writes a file, or a directory with its content, to disk. Fails if the disk reports an error.
 sync_tree() {
-    find "$1" -type f -exec sync {} + || return 1
-    find "$1" -type d -exec sync {} + 2>/dev/null || true
+    find "$1" -type f -exec sync "$(sync_option)" {} + || return 1
+    find "$1" -type d -exec sync "$(sync_option)" {} + 2>/dev/null || true
     sync_name "$1"
 }
 

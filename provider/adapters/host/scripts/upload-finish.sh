@@ -12,7 +12,7 @@ sum=$(sha256_of "$TEMPORARY")
 chown "$OWNER" "$TEMPORARY"
 chmod "$MODE" "$TEMPORARY"
 written=$(stat -c '%s %Y' "$TEMPORARY")
-sync "$TEMPORARY"
+sync "$(sync_option)" "$TEMPORARY"
 if [ "$NEW" = yes ]; then
     if [ -e "$FILE" ] || [ -L "$FILE" ]; then fail "$FILE was created by another process during the upload"; fi
 fi

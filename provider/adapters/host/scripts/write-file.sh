@@ -15,7 +15,7 @@ printf '%s' "$CONTENT" | from_base64 >"$temporary"
 [ "$(size_of "$temporary")" = "$SIZE" ] || fail "writing $FILE failed; is the disk full?"
 chown 0:0 "$temporary"
 chmod "$MODE" "$temporary"
-sync "$temporary"
+sync "$(sync_option)" "$temporary"
 if have flock; then
     exec 9<"$directory"
     await_lock 9 20 || fail "timed out waiting for another process to unlock $directory"
