@@ -68,6 +68,8 @@ function innerCommand(task: RemoteTask): string {
     if (task.kind === "program") return "exec sh -s";
     if (task.kind === "stream") return 'read -r line && script=$(printf %s "$line" | base64 -d) && eval "$script"';
     const { kind, path } = task;
+    if (kind === "send" && !isShellSafePath(path))
+        return `exec cat -- "$(printf %s ${Buffer.from(path).toString("base64")} | base64 -d)"`;
     if (!isShellSafePath(path))
         throw new Error(`a path in a command line must not contain special characters: ${path}`);
     return kind === "send" ? `exec cat ${path}` : `test -f ${path} && exec cat >${path}`;

@@ -90,7 +90,6 @@ export abstract class SshHostView implements HostView {
 
     async openFile(path: string, deadline: Deadline): Promise<{ readonly size: number; readonly content: Readable }> {
         const stage = `reading ${path}`;
-        this.requireShellSafePath(path, stage);
         const output = (await this.runScript("file-size", { FILE: path }, stage, deadline)).toString().trim();
         if (!/^\d+$/.test(output)) throw this.commandError(stage, "there is no such file");
         const size = Number(output);

@@ -18,7 +18,8 @@ export function nameMkeCopies(fileTimes: ReadonlyMap<string, number>, nodeName: 
     return new Map(
         newest.map(([path, seconds]) => {
             const time = new Date(seconds * 1000).toISOString().replace(/\.\d+|[-:]/g, "");
-            return [path, `${time}-${nodeName}-${posix.basename(path)}`];
+            // An upload accepts only shell-safe names.
+            return [path, `${time}-${nodeName}-${posix.basename(path).replace(/[^\w.+@%=-]/g, "_")}`];
         }),
     );
 }

@@ -80,6 +80,7 @@ describe("the command lines", () => {
     const tasks = [
         { kind: "program" },
         { kind: "send", path: "/usr/local/bin/k0s" },
+        { kind: "send", path: "/backups/it's 02:00 $ä" },
         { kind: "take", path: "/usr/local/bin/.pulumi-mke-upload-x" },
     ] as const;
     const ways: RootAccess[] = ["root", "sudo", "sudo-with-password"];
@@ -94,10 +95,10 @@ describe("the command lines", () => {
         assert.equal(decodeCommand("rm -rf /"), undefined);
     });
 
-    it("reject a path with shell metacharacters", () => {
+    it("reject an upload path with shell metacharacters", () => {
         for (const path of ["relative", "/a b", "/a;b", "/a'b", "/$x", "/a>b"]) {
             assert.throws(
-                () => buildCommandLine({ kind: "send", path }, "root", "1"),
+                () => buildCommandLine({ kind: "take", path }, "root", "1"),
                 /must not contain special characters/,
             );
         }

@@ -94,6 +94,12 @@ describeOverSshd("a host over a real sshd", (scene) => {
         assert.deepEqual(readdirSync(join(scene.directory, "bin")), ["k0s"]);
     });
 
+    it("downloads a file whose name has shell metacharacters", async () => {
+        const file = join(scene.directory, `it's 02:00 "$x" *;ä.tar`);
+        writeFileSync(file, "archive");
+        assert.equal(String(await buffer((await scene.host.openFile(file, soon())).content)), "archive");
+    });
+
     it("leaves the old executable in place when the new one is not what was expected", async () => {
         const file = join(scene.directory, "k0s");
         writeFileSync(file, "old");

@@ -43,6 +43,17 @@ describeScenes("MKE's scheduled backups", __filename, [
         },
     },
     {
+        title: "are copied whatever characters their paths have",
+        start: START,
+        async play(scene) {
+            await installMke(scene);
+            const names = ["2027-01-05T02:00:00Z.tar.gz", "it's $new.tar", "März.tar"];
+            writeArchives(scene, "c3", names);
+            await scene.up({ cp: "c1 c2" });
+            assert.deepEqual(copiesOn(scene, "c1"), names.map((name) => `c3 ${name}`).toSorted());
+        },
+    },
+    {
         title: "are limited to the newest ten, which move on when their controller is erased",
         start: START,
         async play(scene) {

@@ -26,11 +26,12 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
     let access: RootAccess = "root";
     if (passwordlessSudo !== undefined) access = "sudo";
     if (prompt !== undefined) access = "sudo-with-password";
-    const path = /\/\S*$/.exec(taskCommand)?.[0] ?? "/";
+    const encodedPath = /%s (\S*) \| base64 -d\)"$/.exec(taskCommand)?.[1];
+    const path = /\/[\w/.+@%=-]*$/.exec(taskCommand)?.[0] ?? "/";
     const tasks: readonly RemoteTask[] = [
         { kind: "program" },
         { kind: "stream" },
-        { kind: "send", path },
+        { kind: "send", path: encodedPath === undefined ? path : Buffer.from(encodedPath, "base64").toString() },
         { kind: "take", path },
     ];
     const task = tasks.find((candidate) => buildCommandLine(candidate, access, nonce).line === line);
