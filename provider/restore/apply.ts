@@ -9,6 +9,7 @@
  * An interrupted restore can be run again. `plan.progress` is "serving" if an earlier run has completed phase 2.
  */
 import type { Archive } from "../adapters/backup/archive";
+import { recover, REFUSAL } from "../basics/errors";
 import { prefixedLog } from "../basics/log";
 import type { HostOpener } from "../cluster/shared-controller";
 import type { ReachableNode, RestorePlan } from "../decide/backups/plan-restore";
@@ -37,6 +38,21 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
         await requireResettable(toSurvivingController(node, openHost), `${node.inputs.dataDir}/etcd/member`);
     for (const node of plan.resetWorkers) await requireResettable(toWorkerContext(node, openHost));
     if (plan.progress === "serving") return;
+    const context = { ...buildRestoreContext(plan, archive, openHost), wasAlreadyChanged: false };
+    await (plan.controllersToFence.includes(plan.target) ? checkSurvivingTarget(context) : checkTarget(context));
+    await checkRestoreWorkers(context, (node) => toWorkerContext(node, openHost));
+}
+
+/** The hook cannot run earlier, because the reset would delete its files. So no check may wait for it. */
+function checkSurvivingTarget({ inputs, ...context }: RestoreContext): Promise<void> {
+    const check = checkTarget({ ...context, inputs: { ...inputs, hooks: { ...inputs.hooks, beforeAdd: [] } } });
+    return recover(check, REFUSAL, (error) => {
+        throw error.withAddedAdvice("Correct the host by hand, because `hooks.beforeAdd` runs only after its reset.");
+    });
+}
+
+async function checkTarget({ archive, ...restoration }: RestoreContext): Promise<void> {
+    const { plan } = restoration;
     // Check only the paths that fencing leaves in place on the target, because a deleted file cannot conflict with the
     // restore.
     const survivesFencing = (path: string): boolean =>
@@ -45,16 +61,12 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
         files: archive.files.filter(({ path }) => survivesFencing(path)),
         bundles: archive.bundles.filter(({ path }) => survivesFencing(`${plan.target.inputs.dataDir}/${path}`)),
     };
-    const context = {
-        ...buildRestoreContext(plan, { ...archive, ...archivedFiles }, openHost),
-        wasAlreadyChanged: false,
-    };
+    const context = { ...restoration, archive: { ...archive, ...archivedFiles } };
     const files = Object.fromEntries(Object.entries(context.inputs.files).filter(([path]) => survivesFencing(path)));
     await checkRestoreFiles({ ...context, inputs: { ...context.inputs, files } });
     // Every drop-in in `files` is written after fencing, so all of them count.
     await checkRestoreDropIns(context);
     await checkSelinuxLabels(context);
-    await checkRestoreWorkers(context, (node) => toWorkerContext(node, openHost));
 }
 
 /**
