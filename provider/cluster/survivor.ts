@@ -3,7 +3,7 @@
  * applied, although its API server fails. Nothing else may use such a controller as a helper.
  */
 import type { Deadline } from "../basics/deadline";
-import { isFailure, reasonOf, RefusedError } from "../basics/errors";
+import { isFailure, isTransient, reasonOf, RefusedError } from "../basics/errors";
 import { formatMessage } from "../basics/message";
 import { withoutWaiting } from "../basics/retry-scope";
 import type { ControllerAddress } from "../model/inputs";
@@ -63,6 +63,7 @@ async function inspectHost(
     request: HelperRequest,
     { host, connection }: ControllerAddress,
     deadline: Deadline,
+    mayRepeat = true,
 ): Promise<Finding> {
     try {
         const view = request.openHost(host, connection);
@@ -87,6 +88,9 @@ async function inspectHost(
         return { evidence: `${host}: revision ${revision}`, survivor };
     } catch (error) {
         if (!isFailure(error) && !(error instanceof UnusableHelper)) throw error;
+        // One dropped connection must not hide the newest data.
+        if (mayRepeat && isTransient(error) && !deadline.expired)
+            return inspectHost(request, { host, connection }, deadline, false);
         return { evidence: `${host}: ${reasonOf(error)}` };
     }
 }

@@ -119,6 +119,15 @@ describe("recovery from lost quorum", function () {
         assert.ok(backup.stderr.includes(`10.77.0.14: revision ${lagging.stalledAt}`), backup.stderr);
     });
 
+    it("does not overlook the survivor because of one dropped connection", async () => {
+        lose("c1", "c2");
+        // The first probe belongs to the search for a controller with quorum.
+        let probes = 0;
+        sim.world.requests.intercept(({ what }) => (what === "probe" && ++probes === 2 ? "dropped" : undefined));
+        assertSucceeded(await backUp(), /-c3-backup-no-quorum/);
+        assert.ok(probes > 2);
+    });
+
     it("does not compare the survivors of two clusters, and uses the one that the file lists", async () => {
         lose("c1", "c2");
         sim.bootstrapController("c4", CONFIG).etcd.add(addressOf("c5"), false);
@@ -169,6 +178,27 @@ describe("recovery from lost quorum", function () {
         });
         assertSucceeded(await restore(archive));
         assert.equal(sim.getHost("c3").options.diskFreeMiB, 500);
+    });
+
+    it("does not reset the survivor in the hope that `hooks.beforeAdd` corrects it", async () => {
+        const archive = archiveOf(await backUp());
+        lose("c1", "c2");
+        const { files, options } = sim.getHost("c3");
+        const file = hostsFile({ hooks: { beforeAdd: ["true"] } });
+        const since = sim.events.length;
+        const assertRefused = async (expected: RegExp): Promise<void> => {
+            const { code, stderr } = await restore(archive, file);
+            assert.deepEqual([code, writesIn(sim, since)], [3, []]);
+            assert.match(stderr, expected);
+            assert.match(stderr, /by hand/);
+        };
+        files.write("/etc/k0s/containerd.d/typo.toml", "[plugins");
+        await assertRefused(/typo\.toml/);
+        files.write("/etc/k0s/containerd.d/typo.toml", "");
+        Object.assign(options, { selinux: "permissive", selinuxPackages: "tools" });
+        await assertRefused(/container-selinux/);
+        Object.assign(options, { selinux: undefined });
+        assertSucceeded(await restore(archive, file));
     });
 
     const setOptions = (options: object) => (): unknown => Object.assign(sim.getHost("c3").options, options);
