@@ -1,13 +1,14 @@
 /**
  * A backup on a controller is unencrypted, and holds the CA key and every Secret. So before a controller is erased, its
  * backups move to another one (safety.md 23), as do the etcd data and keys that a restore has preserved (safety.md 33).
- * MKE's scheduled backups are copied. Whatever cannot be transferred stays, and causes a warning.
+ * MKE's scheduled backups are copied. Whatever cannot be transferred stays, and causes a warning. An outage
+ * fails the removal instead, because the next run can still save the backups.
  */
 import { posix } from "node:path";
 import type { Host } from "../../adapters/host";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { type MkeError, reasonOf, recover } from "../../basics/errors";
+import { ConnectionError, isFailure, type MkeError, OUTAGE, reasonOf, recover } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
 import { formatCount, shortList } from "../../basics/text";
 import { listBackupHeirs } from "../../decide/backups/backup-heirs";
@@ -28,8 +29,13 @@ const FENCED = "????????T??????Z-etcd-??????";
 /** MKE prunes its own directory. */
 const MKE_COPIES = `${BACKUP_DIRECTORY}/mke`;
 
+const STAGE = "moving backups";
+
+/** Why a backup has not been transferred. */
+type Cause = string | MkeError;
+
 export const moveBackups = stage(
-    "moving backups",
+    STAGE,
     ({ timeouts }) => timeouts.backup,
     async (operation: HostOperation, deadline: Deadline) => {
         const { address } = operation.target;
@@ -52,12 +58,16 @@ async function transferOrWarn(
     warning: { readonly what: string; readonly advice: string },
     deadline: Deadline,
 ): Promise<void> {
-    const reasons = new Set<string>();
+    const causes: Cause[] = [];
     const kept = await bestEffort(
-        list(operation, deadline).then((backups) => transferAll(operation, backups, reasons, deadline)),
-        (error: MkeError) => void reasons.add(reasonOf(error)),
+        list(operation, deadline).then((backups) => transferAll(operation, backups, causes, deadline)),
+        (error: MkeError) => void causes.push(error),
     );
     if (kept?.length === 0) return;
+    const outage = causes.find((cause) => isFailure(cause, OUTAGE));
+    if (outage !== undefined)
+        throw outage.withAddedAdvice({ effect: "The host was not reset, because it may still have backups." });
+    const reasons = new Set(causes.map(reasonOf));
     const names = kept?.map(({ path }) => path.replace(`${ROOT}/`, "")) ?? [];
     const evidence = [...(names.length > 0 ? [`not moved: ${shortList(names)}`] : []), ...reasons];
     operation.log.warn(formatMessage({ ...warning, evidence }));
@@ -101,29 +111,32 @@ function backupOf(path: string): string {
     return name === ".." ? path : posix.join(PRESERVE_DIRECTORY, name);
 }
 
-/** Returns the backups that no other controller has taken, and adds the causes to `reasons`. */
+/** Returns the backups that no other controller has taken, and adds to `causes`. */
 async function transferAll(
     operation: HostOperation,
     backups: readonly Backup[],
-    reasons: Set<string>,
+    causes: Cause[],
     deadline: Deadline,
 ): Promise<Backup[]> {
     const { target, peers, log } = operation;
     const remaining = new Set(backups);
     const heirs = listBackupHeirs({ ...operation, owner: operation.inputs.owner, departures: operation.departures() });
-    if (heirs.length === 0) reasons.add("no other controller is healthy");
+    if (heirs.length === 0) causes.push("no other controller is healthy");
+    let unreachableCount = 0;
     for (const member of heirs) {
         if (remaining.size === 0) break;
         const heir = (await peers.openMember(member))?.target;
         if (heir === undefined) {
-            reasons.add(`${member.name} cannot be reached over SSH`);
+            const what = `${member.name} cannot be reached over SSH`;
+            // A firewall may hide some controllers from this machine, but the run has just reached one.
+            causes.push(++unreachableCount < heirs.length ? what : new ConnectionError({ stage: STAGE, what }));
             continue;
         }
         const counts = { moved: 0, copied: 0, shared: 0 };
         for (const backup of remaining) {
             const transfer = transferBackup(backup, target, heir, deadline);
-            const result = await recover(transfer, "any", (error) => ({ obstacle: reasonOf(error) }));
-            if (typeof result === "object") reasons.add(result.obstacle);
+            const result = await recover(transfer, "any", (error) => ({ obstacle: error }));
+            if (typeof result === "object") causes.push(result.obstacle);
             else if (remaining.delete(backup)) counts[result] += 1;
         }
         const { moved, copied, shared } = counts;

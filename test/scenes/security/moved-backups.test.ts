@@ -5,6 +5,7 @@ import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-arc
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { shareDirectory } from "../../world/sim/model/shared-directory";
+import { TIMED_GLITCHES } from "../../world/soak/glitches/glitches";
 
 const START = { cp: "c1 c2 c3", role: "controller" } as const;
 const UPGRADE = "20200101T000000Z-c1-before-upgrade.tar.gz";
@@ -122,6 +123,28 @@ describeScenes("the backups of an erased controller", __filename, [
             assert.match(scene.warnings, /backups with the cluster's keys stay in /);
         },
     },
+    ...[
+        { script: "list-files", names: ["c3"] },
+        { script: "probe", names: ["c1", "c2"] },
+    ].map(({ script, names }) => ({
+        title: `are not left behind because SSH fails on ${names.join(" and ")} for over a minute`,
+        start: START,
+        async play(scene: Scene) {
+            const { sim } = scene;
+            plant(scene, "c3");
+            let isMoving = false;
+            const stop = sim.world.requests.intercept(({ what }) => {
+                if (!isMoving || what !== script) return undefined;
+                stop();
+                for (const name of names) TIMED_GLITCHES["ssh-down"]?.start(scene, sim.getHost(name), 70);
+                return "dropped";
+            });
+            const onOutput = (text: string): void => void (isMoving ||= text.includes("moving backups"));
+            await scene.up({ cp: "c1 c2" }, { onOutput, env: { PULUMI_MKE_LOG: "debug" } });
+            assert.match(scene.log.join("\n"), /moving backups … failed/);
+            assert.deepEqual([backupsOn(scene, "c3"), backupsOn(scene, "c1", "c2").includes(UPGRADE)], [[], true]);
+        },
+    })),
     ...Object.entries({
         "an NFS export that all controllers mount": { names: ["c1", "c2", "c3", "c4"], isNetworkMount: true },
         "an NFS export that no other controller mounts": { names: ["c3"], isNetworkMount: true },
