@@ -124,6 +124,32 @@ describeScenes("the target of a volume's move", __filename, [
         },
     })),
     {
+        title: "is checked against the evicted pod until its successor exists",
+        start,
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, tolerates: ["tolerated"] });
+            const taintWith = (key: string): void =>
+                scene.sim.cluster.store.update(RESOURCES.nodes, "w4", ({ spec }) =>
+                    Object.assign(spec ?? {}, { taints: [{ key, effect: "NoSchedule" }] }),
+                );
+            scene.once(isEviction, () => (db.isStuck = true));
+            scene.once(MOVE_STEPS["the last copy"], () => {
+                assert.deepEqual(db.pods, []);
+                taintWith("reclaimed-soon");
+            });
+            assert.match(await scene.tryUp(REPLACED), /w4 can no longer take[^]*a taint that db-0 does not tolerate/);
+            assert.ok(!scene.sim.events.some(MOVE_STEPS["the volume's deletion"]), "the volume was switched");
+            db.isStuck = false;
+            await scene.wait(30);
+
+            taintWith("tolerated");
+            scene.once(isEviction, () => (db.isStuck = true));
+            scene.once(MOVE_STEPS["the volume's creation"], () => (db.isStuck = false));
+            await scene.up(REPLACED);
+            assert.deepEqual([db.nodes, db.serving], [["w4"], 1]);
+        },
+    },
+    {
         title: "keeps the 15 % free that the kubelet requires for images",
         start: { ...start, pools: { pool: "w1 w2 w3" } },
         async play(scene) {
