@@ -15,19 +15,20 @@ import { loadSdkModule, sdk, sdkRequire } from "./program-sdk";
 import { warn } from "./warn";
 
 const RETRY_PAUSES_MS = [50, 200, 500, 2000];
+/** Every DIY backend reports this name. Those with the older layout reject a qualified stack name. */
+const DIY_ORGANIZATION = "organization";
 
-/** Undefined, with a warning, if the state cannot be read. */
-export const tryReadStoredState = oncePerRun(() =>
-    requestStoredState().catch(async (error: unknown) => {
+/** The state as it was when the run first asked. */
+export const requireStoredState = oncePerRun(() => requestStoredState());
+
+/** Empty, with a warning, if the state cannot be read. */
+export const readStoredState = oncePerRun(() =>
+    requireStoredState().catch(async (error: unknown) => {
         const what = "the stack's state cannot be read, so this run may not protect Kubernetes providers";
         await warn(formatMessage({ what, evidence: messageOf(error) }));
-        return undefined;
+        return [];
     }),
 );
-
-export async function readStoredState(): Promise<readonly StoredResource[]> {
-    return (await tryReadStoredState()) ?? [];
-}
 
 /** The state as it is now. A read can fail while the engine writes a checkpoint, so it is repeated. */
 export async function requestStoredState(): Promise<readonly StoredResource[]> {
@@ -39,7 +40,8 @@ export async function requestStoredState(): Promise<readonly StoredResource[]> {
 }
 
 async function requestOnce(): Promise<readonly StoredResource[]> {
-    const stackName = stackOfOwner(buildOwnerId("", undefined));
+    const isDiy = sdk.getOrganization() === DIY_ORGANIZATION;
+    const stackName = isDiy ? sdk.getStack() : stackOfOwner(buildOwnerId("", undefined));
     const resources = objectAt(await invokeEngine("readStackResourceOutputs", { stackName }), "outputs");
     return Object.entries(resources).map(([urn, resource]) =>
         toStoredResource({ urn, custom: true, outputs: objectOrEmpty(resource)["outputs"] }),

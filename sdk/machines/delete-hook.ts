@@ -12,6 +12,7 @@ import type { StoredResource } from "../../provider/model/program/stack-state";
 import { readNodeOutputs } from "../../provider/state/outputs";
 import { requestStoredState } from "../stored-state";
 import { findSignOfLife, readClusterOf } from "./cluster";
+import { readCommand } from "./final-check";
 import { plainValues, program } from "./monitor";
 import { findNodesOn, nameOf, readMachines } from "./stored-machines";
 
@@ -53,11 +54,14 @@ function refuseIfAlive(
     if (sign === undefined) return;
     const { nodeName } = readNodeOutputs(node.outputs);
     const what = `the machine ${nameOf(machine)} ${nodeName ? `still runs the node ${nodeName}` : "may still run a node"}`;
-    const fix = program().hasEnded
-        ? adviceToPaste("Drop or replace the node, and let it leave first:", excludeCommand([machine.urn]))
-        : ADD_TRIGGERS_ADVICE;
-    const advice = [fix, "If the machine no longer exists, run `pulumi refresh`.", sign.advice];
+    const advice = [adviseOn(machine), "If the machine no longer exists, run `pulumi refresh`.", sign.advice];
     throw new Error(formatMessage({ what, evidence: sign.evidence, advice }));
+}
+
+function adviseOn({ urn }: Pick<Machine, "urn">): string {
+    if (!program().hasEnded) return ADD_TRIGGERS_ADVICE;
+    if (readCommand().name === "destroy") return "Fix what has kept the node from leaving, then destroy again.";
+    return adviceToPaste("Drop or replace the node, and let it leave first:", excludeCommand([urn]));
 }
 
 /**

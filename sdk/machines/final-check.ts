@@ -14,13 +14,13 @@ import {
     replaceNodesFirstAdvice,
 } from "../../provider/model/program/machine-advice";
 import { isNodeUrn } from "../../provider/model/program/owner";
-import { parsePulumiCommand } from "../../provider/model/program/pulumi-command";
+import { parsePulumiCommand, type PulumiCommand } from "../../provider/model/program/pulumi-command";
 import { willCheck } from "../../provider/model/program/selection";
 import type { StoredResource } from "../../provider/model/program/stack-state";
 import { asArray, asKnownString, containsUnknown } from "../../provider/model/raw-object";
 import { sdk } from "../program-sdk";
 import { findRegistration, isInlineProgram, type Registration, registrations } from "./monitor";
-import { nameOf, readMachines, type StoredMachines, UNREAD_STATE } from "./stored-machines";
+import { nameOf, readMachines, type StoredMachines } from "./stored-machines";
 
 interface Danger {
     readonly node: StoredResource;
@@ -31,22 +31,12 @@ interface Danger {
 
 export async function findRefusals(): Promise<Message[]> {
     const stored = await readMachines();
-    if (stored.isUnread) return skipsNodeOfMachine() ? [UNREAD_STATE] : [];
     const found = (await Promise.all(stored.nodes.map((node) => findDangers(node, stored)))).flat();
     if (found.length === 0) return [];
     const mayDelete = readDeleteFilter();
     const dangers = found.filter(({ machine }) => mayDelete(machine.urn));
     const confirmed = (await Promise.all(dangers.map(unlessDead))).flat();
     return [...Map.groupBy(confirmed, ({ cause }) => cause)].map(([cause, group]) => refuse(cause, group));
-}
-
-function skipsNodeOfMachine(): boolean {
-    const isSelected = readDeleteFilter();
-    const steps = [...registrations()];
-    return (
-        steps.some(([urn]) => !isNodeUrn(urn) && isSelected(urn)) &&
-        steps.some(([urn, { result }]) => isNodeUrn(urn) && (result === "skipped" || !isSelected(urn)))
-    );
 }
 
 async function findDangers(node: StoredResource, stored: StoredMachines): Promise<Danger[]> {
@@ -123,12 +113,16 @@ function isKept(machine: StoredResource, step: Registration | undefined, node: S
     return step === undefined ? registrations().entries().some(ownsNode) : ownsNode([machine.urn, step]);
 }
 
-/** If the CLI's flags cannot be read, the run may delete anything. */
-function readDeleteFilter(): (urn: string) => boolean {
+export function readCommand(): PulumiCommand {
     const args = isInlineProgram()
         ? readArgumentsOfChild(sdk.getStack())
         : readArgumentsOfAncestor(process.env["PULUMI_NODEJS_ENGINE"] ?? "");
-    const command = parsePulumiCommand(args, process.env);
+    return parsePulumiCommand(args, process.env);
+}
+
+/** If the CLI's flags cannot be read, the run may delete anything. */
+function readDeleteFilter(): (urn: string) => boolean {
+    const command = readCommand();
     // Under `--run-program`, a refresh deletes nothing, and a destroy also deletes the nodes.
     if (command.name === "refresh" || command.name === "destroy") return () => false;
     return (urn) => willCheck(command, urn) !== false;

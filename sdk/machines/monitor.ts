@@ -72,6 +72,8 @@ export function interceptRun(guards: Guards): void {
     const [register, signal] = [monitor.registerResource.bind(monitor), monitor.signalAndWaitForShutdown.bind(monitor)];
     const recorded = registrations();
     let isAborted = false;
+    /** The engine has not seen this machine's registration, so it would delete the machine. */
+    let withheld: string | undefined;
 
     monitor.registerResource = (request, done) => {
         const isMachine = request.getCustom() && isMachineType(request.getType());
@@ -86,13 +88,17 @@ export function interceptRun(guards: Guards): void {
             });
         if (!isMachine) return send();
         program().steps.set(urnOf(request), step.promise);
-        return addHooks(request, guards).then(send, done);
+        return addHooks(request, guards).then(send, (error: unknown) => {
+            withheld = messageOf(error);
+            done(error);
+        });
     };
 
     // This request lets the engine begin its deletes. An inline program sends it even after an error.
     monitor.signalAndWaitForShutdown = async (request, done) => {
         program().hasEnded = true;
         const refusals = isAborted ? [] : await guards.findRefusals().catch((error: unknown) => [messageOf(error)]);
+        if (withheld !== undefined) refusals.push(withheld);
         if (refusals.length === 0) return signal(request, done);
         for (const refusal of refusals) await sdk.log.error(refusal);
         if (!isInlineProgram()) process.exitCode = EXIT_AFTER_LOGGED_ERROR;

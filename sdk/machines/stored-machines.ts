@@ -1,12 +1,11 @@
 /** Defines a node's machine: a resource whose type is that of a server, and which has one of the node's addresses. */
-import { formatMessage, type Message } from "../../provider/basics/message";
 import { addressesOfNode, ownAddressesOf } from "../../provider/decide/inventory/machine-resource";
 import { matchesAnyOf, normalizeAddress } from "../../provider/model/addresses";
 import { isNodeUrn, typeOfUrn } from "../../provider/model/program/owner";
 import { nameOfUrn } from "../../provider/model/program/selection";
 import type { StoredResource } from "../../provider/model/program/stack-state";
 import { oncePerRun } from "../program-run";
-import { tryReadStoredState } from "../stored-state";
+import { readStoredState } from "../stored-state";
 
 /** The last part of a type. An elastic IP or a network interface has the address too, but runs no node. */
 const MACHINE_TYPE = /(instance|server|machine|:vm|droplet|domain|device|instancerequest|instancefromtemplate)(v\d)?$/i;
@@ -25,18 +24,10 @@ export interface StoredMachines {
     readonly machinesByNode: ReadonlyMap<string, readonly StoredResource[]>;
     /** Some resource could be a machine, or could have been one. */
     readonly hasCandidates: boolean;
-    /** The state could not be read, so any machine may run a node. */
-    readonly isUnread: boolean;
 }
 
-export const UNREAD_STATE: Message = {
-    what: "this run could stop or delete the machine of a node, and cannot check that without the stack's state",
-    advice: "Once `pulumi stack export` works, run `pulumi up` again.",
-};
-
 export const readMachines = oncePerRun(async (): Promise<StoredMachines> => {
-    const state = await tryReadStoredState();
-    const resources = state ?? [];
+    const resources = await readStoredState();
     const nodes = resources.filter(({ urn }) => isNodeUrn(urn));
     const candidates = resources.filter(({ urn }) => isMachineType(typeOfUrn(urn)));
     const nodesByAddress = new Map<string, StoredResource[]>();
@@ -57,8 +48,7 @@ export const readMachines = oncePerRun(async (): Promise<StoredMachines> => {
         nodes,
         nodesByMachine,
         machinesByNode,
-        hasCandidates: candidates.length > 0 || state === undefined,
-        isUnread: state === undefined,
+        hasCandidates: candidates.length > 0,
     };
 });
 
@@ -69,7 +59,5 @@ export function nameOf({ urn }: { readonly urn: string }): string {
 /** Finds them by address, because an alias changes a machine's URN, and a replaced machine shares that of its successor. */
 export async function findNodesOn(machine: Pick<StoredResource, "urn" | "outputs">): Promise<StoredResource[]> {
     const isOwnAddress = matchesAnyOf(ownAddressesOf(machine));
-    const { nodes, isUnread } = await readMachines();
-    if (isUnread) throw new Error(formatMessage(UNREAD_STATE));
-    return nodes.filter(({ outputs }) => isOwnAddress(addressesOfNode(outputs)));
+    return (await readMachines()).nodes.filter(({ outputs }) => isOwnAddress(addressesOfNode(outputs)));
 }

@@ -253,18 +253,33 @@ describeEngine("the guards of machines", (start) => {
         assert.deepEqual(site.cloud.ended, []);
     });
 
+    it("keep the hook when a literal node is renamed, and give none to a node that follows through an apply @long", async () => {
+        using site = await Site.start(start, "c1");
+        const [address, connection] = [site.addressOf("c1"), site.sim.connectionArgs("c1")];
+        const program = (name: string, hostOf: (machine: Machine) => pulumi.Input<string>) => async () => {
+            protectMachines();
+            const machine = new Machine("vm", { cloud: site.cloud.url, image: "old" }, { deleteBeforeReplace: true });
+            const args = { host: hostOf(machine), connection, cluster: { controllers: [address] }, preflight };
+            new MkeControllerNode(name, args, { aliases: [{ name: "c1" }] });
+        };
+        const isHooked = async () => (await site.hooksOf("vm")).includes("pulumi-mke-before-delete");
+        await site.engine.up(program("c1", () => address));
+        await site.engine.up(program("renamed", () => address));
+        assert.ok(await isHooked());
+        const later = (machine: Machine) =>
+            new ElasticIp("ip", { instance: machine.id }).id.apply(() => machine.address);
+        await site.engine.up(program("renamed", later));
+        assert.ok(!(await isHooked()));
+    });
+
     it("take a failed read of the state or of a resource for no evidence @long", async () => {
         using site = await Site.start(start, "c1 w1");
         await site.engine.up(site.program());
-        const blind = (edit: Edit) => withFailingCall("readStackResourceOutputs", site.program(edit));
-        const target = [await site.machineUrn("w1")];
-        const UNREAD = /cannot check that without the stack's state/;
-        await site.engine.up(blind({ inputs: { tags: { team: "a" } } }));
-        await assert.rejects(site.engine.up(blind({ inputs: { instanceType: "large" } })), UNREAD);
+        const blind = withFailingCall("readStackResourceOutputs", site.program({ images: { w1: "new" } }));
+        await assert.rejects(site.engine.up(blind), /cannot protect the machines of nodes\s+the engine is busy/);
         const dropped = withFailingCall("getResource", site.program({ droppedMachine: "w1" }));
         await assert.rejects(site.engine.preview(dropped), /the engine is busy/);
-        await assert.rejects(site.engine.up(blind({ images: { w1: "new" } }), { target }), UNREAD);
-        assert.deepEqual([site.cloud.disrupted.length, site.cloud.ended], [2, []]);
+        assert.deepEqual([site.cloud.ended, await site.engine.preview(site.program())], [[], { same: 5 }]);
     });
 
     it("keep a machine whose replaced node may await its removal, while the cluster cannot be read @long", async () => {
