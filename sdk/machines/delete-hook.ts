@@ -74,7 +74,7 @@ async function requireGone(
     isWitness: (stored: StoredResource) => boolean,
 ): Promise<void> {
     const { hasEnded } = program();
-    for (let node = suspect, idleSince = performance.now(); ; await sleep(POLL_INTERVAL)) {
+    for (let node = suspect, idleSince = performance.now(); ;) {
         if (hasEnded && !(await requestStoredState()).some(isWitness)) return;
         const cluster = await readClusterOf(node, !hasEnded);
         if (node.outputs["nodeName"] === "" && !("reason" in cluster)) {
@@ -86,9 +86,10 @@ async function requireGone(
         if (hasEnded && "isBusy" in cluster && cluster.isBusy) idleSince = performance.now();
         else {
             const sign = findSignOfLife(node, cluster);
-            if (sign === undefined || !hasEnded || performance.now() - idleSince > IDLE_LIMIT)
-                return refuseIfAlive(machine, node, sign);
+            if (sign === undefined) return;
+            if (!hasEnded || performance.now() - idleSince > IDLE_LIMIT) refuseIfAlive(machine, node, sign);
         }
+        await sleep(POLL_INTERVAL);
     }
 }
 
