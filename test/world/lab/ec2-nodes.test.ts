@@ -78,6 +78,22 @@ describeExample({ name: "ec2-nodes", systemPods: false }, (lab) => {
         assert.equal(await readClusterId(nodes.controllers[0]), clusterId);
     });
 
+    it("stops one controller at a time for a new instance type, in a program without replaceOnChanges", async () => {
+        const { fleet, stack } = lab();
+        const program = join(stack.folder, "example/index.ts");
+        await writeFile(program, (await readFile(program, "utf8")).replace(", { replaceOnChanges }", ""));
+        await stack.engine.configure({ controllerType: "m6i.4xlarge" });
+        const ids = nodes.controllers.map(({ id }) => id);
+        await timed("the resize", () => stack.pulumi("up"));
+        const order = fleet.powerEvents.map((event) => event.split(" ")[0]).join(" ");
+        assert.equal(order, "stopped started stopped started stopped started");
+        nodes = await assertInstancesFormCluster(lab(), 2);
+        assert.deepEqual(
+            nodes.controllers.map(({ id, type }) => [id, type]),
+            ids.map((id) => [id, "m6i.4xlarge"]),
+        );
+    });
+
     it("terminates no instance when a zone has no capacity under --continue-on-error, and a plain up finishes", async () => {
         const { account, fleet, stack } = lab();
         const earlier = await account.instances();
@@ -94,22 +110,6 @@ describeExample({ name: "ec2-nodes", systemPods: false }, (lab) => {
         await timed("the plain up", () => stack.pulumi("up"));
         await assertErasedAndTerminated(lab(), earlier);
         nodes = await assertInstancesFormCluster(lab(), 2);
-    });
-
-    it("stops one controller at a time for a new instance type, in a program without replaceOnChanges", async () => {
-        const { fleet, stack } = lab();
-        const program = join(stack.folder, "example/index.ts");
-        await writeFile(program, (await readFile(program, "utf8")).replace(", { replaceOnChanges }", ""));
-        await stack.engine.configure({ controllerType: "m6i.4xlarge" });
-        const ids = nodes.controllers.map(({ id }) => id);
-        await timed("the resize", () => stack.pulumi("up"));
-        const order = fleet.powerEvents.map((event) => event.split(" ")[0]).join(" ");
-        assert.equal(order, "stopped started stopped started stopped started");
-        nodes = await assertInstancesFormCluster(lab(), 2);
-        assert.deepEqual(
-            nodes.controllers.map(({ id, type }) => [id, type]),
-            ids.map((id) => [id, "m6i.4xlarge"]),
-        );
     });
 
     it("previews no change after a refresh", () => refreshAndExpectNoChanges(lab()));
