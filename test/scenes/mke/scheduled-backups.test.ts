@@ -62,15 +62,16 @@ describeScenes("MKE's scheduled backups", __filename, [
             writeArchives(scene, "c3", names);
             await scene.up({ cp: "c1 c2" });
             const newest = (count: number): string[] => names.slice(-count).map((name) => `c3 ${name}`);
-            assert.deepEqual(copiesOn(scene, "c1"), newest(10).toSorted());
+            assert.deepEqual(copiesOn(scene, "c1", "c2"), newest(10).toSorted());
+            const [heir, other] = copiesOn(scene, "c1").length > 0 ? (["c1", "c2"] as const) : (["c2", "c1"] as const);
 
             // Each write advances a simulated disk's clock.
-            writeArchives(scene, "c1", Array(200).fill("z.tar"));
+            writeArchives(scene, heir, Array(200).fill("z.tar"));
             mke.edit((spec) => (spec["backup"] = { schedule: { ...SCHEDULE, enabled: false } }));
             await scene.wait(30);
-            await scene.up({ cp: "c2" });
-            assert.deepEqual(copiesOn(scene, "c2"), ["c1 z.tar", ...newest(9)].toSorted());
-            assert.deepEqual(copiesOn(scene, "c1"), []);
+            await scene.up({ cp: other });
+            assert.deepEqual(copiesOn(scene, other), [`${heir} z.tar`, ...newest(9)].toSorted());
+            assert.deepEqual(copiesOn(scene, heir), []);
         },
     },
     {
