@@ -1,12 +1,13 @@
 #!/bin/bash
 # Builds FILE, an uncompressed image bundle for the default cluster, with the names and tags that the binary K0S expects:
-#   bundle.sh K0S FILE [IMAGE...]      IMAGE: an image to omit, e.g. traefik
+#   bundle.sh K0S[:K0S...] FILE [IMAGE...]      IMAGE: an image to omit, e.g. traefik
 # Takes kube-router from KUBE_ROUTER_BINARY and the other binaries from LAB_BIN (components.sh). Layers are cached in LAB_DIR.
 # The node-local load balancer is Envoy from ENVOY_BINARY, or Traefik if that is not set.
 # The bundle also contains lab-tools:1, which has a shell and busybox.
 set -euo pipefail
 [ $# -ge 2 ] || { sed -n 2,6p "$0"; exit 2; }
-K0S=$1 OUT=$(realpath -m "$2") OMITTED=" ${*:3} " BASE=${LAB_DIR:-/tmp/mke-lab}/image-base.tar
+IFS=: read -ra BINARIES <<< "$1"
+OUT=$(realpath -m "$2") OMITTED=" ${*:3} " BASE=${LAB_DIR:-/tmp/mke-lab}/image-base.tar
 : "${LAB_BIN:?directory with the components}" "${KUBE_ROUTER_BINARY:?path of a kube-router binary}"
 W=$(mktemp -d)
 trap 'rm -rf "$W"' EXIT
@@ -28,13 +29,13 @@ fi
 cp "$BASE" "$W/bundle/base.tar"
 
 digest() { sha256sum "$1" | cut -d' ' -f1; }
-base_id=$(digest "$BASE") names=$("$K0S" airgap list-images --all) manifest=()
+base_id=$(digest "$BASE") names=$(for k0s in "${BINARIES[@]}"; do "$k0s" airgap list-images --all; done | sort -u) manifest=()
 
 # NAME USER ENTRYPOINT [BINARY]: the base layer, and BINARY at the path ENTRYPOINT. EXTRA_TAGS and ARGUMENTS are JSON list items.
 image() {
   local name=$1 user=$2 entrypoint=$3 binary=${4:-} layers='"base.tar"' ids="\"sha256:$base_id\"" tag
   [[ $OMITTED != *" $name "* ]] || return 0
-  tag=$(grep "/$name:" <<< "$names")
+  tag=$(grep "/$name:" <<< "$names" | paste -sd, | sed 's/,/","/g')
   if [ -n "$binary" ]; then
     install -D "$binary" "$W/$name$entrypoint"
     [ "$name" != coredns ] || setcap cap_net_bind_service=+ep "$W/$name$entrypoint"

@@ -98,6 +98,13 @@ export async function bundleOf(k0s: K0sBinary, ...omitted: string[]): Promise<st
     return path;
 }
 
+/** Builds one bundle with the images of all these binaries. On a node, it stands in for their registries. */
+export async function bundleOfAll(binaries: readonly K0sBinary[]): Promise<string> {
+    const path = join(BUNDLES, "all.tar");
+    await buildBundle(binaries.map(({ localPath }) => localPath).join(":"), path, []);
+    return path;
+}
+
 export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<Release> {
     const source = await bundleOf(k0s, ...omitted);
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };

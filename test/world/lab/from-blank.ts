@@ -1,5 +1,6 @@
 /** Pulumi programs that create a whole cluster on blank machines, which have no k0s installed. */
 import { execFileSync } from "node:child_process";
+import { delimiter } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import {
     type K0sConfig,
@@ -35,10 +36,15 @@ export interface K0sBinary {
     readonly version: string;
 }
 
-/** The binary that this environment variable names, if it is set. */
-export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBinary | undefined {
-    const localPath = process.env[variable];
-    return localPath === undefined ? undefined : binaryAt(localPath);
+type BinaryVariable = "K0S_BINARY" | "K0S_UPGRADE_BINARY";
+
+/** The first binary that this environment variable names, if it is set. */
+export function binaryIn(variable: BinaryVariable): K0sBinary | undefined {
+    return binariesIn(variable)[0];
+}
+
+export function binariesIn(variable: BinaryVariable): K0sBinary[] {
+    return process.env[variable]?.split(delimiter).map(binaryAt) ?? [];
 }
 
 export function binaryAt(path: string): K0sBinary {

@@ -7,17 +7,32 @@ import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { it } from "mocha";
+import type { K0sConfig } from "pulumi-mke";
+import { minorsBehind } from "../../../provider/model/versions/k0s-version";
 import { blocksOf } from "../../docs/blocks";
 import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
 import { skipWithout } from "../support/prerequisites";
-import { assertCluster, waitForStableNodes } from "./checks";
-import { DEFAULT_FLAGS, defaultConfig, NODE_BALANCER, releaseOf } from "./default-cluster";
+import { assertCluster, assertK0sVersion, waitForStableNodes } from "./checks";
+import { Clients } from "./client";
+import { bundleOfAll, DEFAULT_FLAGS, defaultConfig, NODE_BALANCER, timed } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
-import type { K0sBinary } from "./from-blank";
-import { k0sInvocationIds } from "./inspect";
-import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
-import { c1, c2, c3, CONTROLLER_FLAGS, GATEWAY, hostKeyOf, labKey, w1, WORKER_FLAGS } from "./machines";
+import { binariesIn, type K0sBinary } from "./from-blank";
+import { jsonPath, k0sInvocationIds, kubectl } from "./inspect";
+import { describeOnOwnLab, folderOfSuite, k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
+import {
+    c1,
+    c2,
+    c3,
+    CONTROLLER_FLAGS,
+    GATEWAY,
+    hostKeyOf,
+    labKey,
+    placeImage,
+    runOn,
+    w1,
+    WORKER_FLAGS,
+} from "./machines";
 import { joinManually } from "./manual-join";
 
 const MACHINES = [c1, c2, c3, w1];
@@ -56,22 +71,18 @@ function saveNodesProgram(): string {
     });
 }
 
-async function saveBootstrapProgram(k0s: K0sBinary): Promise<string> {
-    const { files } = await releaseOf(k0s);
-    const shared = { files, preflight: { cgroupV2: false } };
-    const controller = { ...shared, installFlags: DEFAULT_FLAGS, k0sConfig: await defaultConfig() };
+function saveBootstrapProgram(k0s: K0sBinary, k0sConfig: K0sConfig): string {
+    const shared = { preflight: { cgroupV2: false } };
+    const controller = { ...shared, installFlags: DEFAULT_FLAGS, k0sConfig };
     const worker = { ...shared, installFlags: WORKER_FLAGS };
     return saveProgram(readmeBlock("bootstrap: true"), {
         "a local k0s binary instead of the release on GitHub": [/k0s: \{.*?\}/, `k0s: ${JSON.stringify(k0s)}`],
         // Lab machines lack two of the README's requirements: internet access and, on many hosts, cgroup v2.
-        "the controllers' offline images and cgroup v1 settings": [
+        "the controllers' pull policy and cgroup v1 settings": [
             /MkeControlPlane\("controller", \{/,
             `$& ...${JSON.stringify(controller)},`,
         ],
-        "the worker's offline images and cgroup v1 settings": [
-            /MkeWorkerPool\("worker", \{/,
-            `$& ...${JSON.stringify(worker)},`,
-        ],
+        "the worker's cgroup v1 settings": [/MkeWorkerPool\("worker", \{/, `$& ...${JSON.stringify(worker)},`],
     });
 }
 
@@ -80,7 +91,7 @@ async function saveBootstrapProgram(k0s: K0sBinary): Promise<string> {
  * a `~/.ssh` with the lab's key and host keys. Setting HOME would not do: `ssh` and `pulumi login --local` ignore it.
  */
 async function runAsNewUser(folder: string, script: string): Promise<string> {
-    for (const name of ["ssh", "pulumi", "cli"]) await mkdir(join(folder, name), { mode: 0o700 });
+    for (const name of ["ssh", "pulumi", "cli"]) await mkdir(join(folder, name), { mode: 0o700, recursive: true });
     const knownHosts = await Promise.all(MACHINES.map(async (host) => `${host.address} ${await hostKeyOf(host)}\n`));
     await writeFile(join(folder, "ssh/known_hosts"), knownHosts.join(""));
     await writeFile(join(folder, "ssh/id_ed25519"), await labKey(), { mode: 0o600 });
@@ -93,7 +104,7 @@ async function runAsNewUser(folder: string, script: string): Promise<string> {
     const env = {
         ...process.env,
         HOME: userInfo().homedir,
-        REPO: await publishWorkingTree(folder),
+        ...(script.includes("$REPO") && { REPO: await publishWorkingTree(folder) }),
         PULUMI_SKIP_UPDATE_CHECK: "true",
         // These two respond to Pulumi's prompts.
         PULUMI_CONFIG_PASSPHRASE: "lab",
@@ -112,9 +123,11 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
     it("creates a cluster on blank machines, whose Nodes kubectl lists as Ready", async function () {
         skipWithout(this, "pulumi-language-nodejs");
         if (NODE_BALANCER.image === "traefik") console.log("lab: substituted Traefik, because ENVOY_BINARY is not set");
+        const bundle = await bundleOfAll([k0sUnderTest(), ...binariesIn("K0S_UPGRADE_BINARY")]);
+        for (const machine of MACHINES) await placeImage(machine, bundle);
         const script = [
             readmeBlock("mkdir my-cluster"),
-            await saveBootstrapProgram(k0sUnderTest()),
+            saveBootstrapProgram(k0sUnderTest(), await defaultConfig()),
             readmeBlock("pulumi stack init"),
         ];
 
@@ -126,7 +139,35 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
         await waitForStableNodes(c1);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
     });
+
+    it("upgrades every node by an edit of one line and one up, and evicts nothing for a patch", async function () {
+        k0sUpgradeOrSkip(this);
+        // The pods' images stay in containerd, as pulled ones would.
+        for (const machine of MACHINES) await runOn(machine, "rm /var/lib/k0s/images/*.tar");
+        let running = k0sUnderTest();
+        for (const k0s of binariesIn("K0S_UPGRADE_BINARY")) {
+            const edit = `sed -i 's|^  k0s: .*|  k0s: ${JSON.stringify(k0s)},|' index.ts`;
+            const script = ["cd my-cluster", edit, "pulumi up", "pulumi preview --refresh --expect-no-changes"];
+            const upgrade = () => timed(`the upgrade to ${k0s.version}`, () => runAsNewUser(folder, script.join("\n")));
+            await (minorsBehind(running.version, k0s.version) > 0 ? upgrade() : withoutEviction(upgrade));
+            await assertK0sVersion(MACHINES, k0s.version);
+            await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
+            running = k0s;
+        }
+    });
 });
+
+/** Runs the action under client traffic and a budget that permits no eviction. Every pod and container must stay. */
+async function withoutEviction(action: () => Promise<unknown>): Promise<void> {
+    const clients = await Clients.start(c1, [w1]);
+    await kubectl(c1, `patch pdb web -p '{"spec":{"minAvailable":3}}'`);
+    const containers = () => jsonPath(c1, "pods -l app=web", "{.items[*].status.containerStatuses[*].containerID}");
+    const before = await containers();
+    await action();
+    assert.equal(await containers(), before);
+    await clients.assertServed([c1]);
+    await kubectl(c1, "delete deployment/web daemonset/client pdb/web --cascade=foreground");
+}
 
 describeOnOwnLab("the README's nodes, on an existing cluster", { controllers: [c1, c2, c3] }, (lab) => {
     const folder = folderOfSuite("pulumi-mke-readme");
