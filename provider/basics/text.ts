@@ -35,6 +35,11 @@ export function formatMiB(bytes: number): string {
     return `${(bytes / 1024 / 1024).toFixed(1)} MiB`;
 }
 
+/** For example `20270109T013542Z`, as in the names of backups. */
+export function formatCompactTime(time: Date): string {
+    return time.toISOString().replace(/\.\d+|[-:]/g, "");
+}
+
 /** Control characters other than newline and tab, and bidirectional formatting characters. */
 const CONTROL_CHARACTER = /[^\P{Cc}\n\t]|[\u200e\u200f\u202a-\u202e\u2066-\u2069]/u;
 const ALL_CONTROL_CHARACTERS = new RegExp(CONTROL_CHARACTER, "gu");

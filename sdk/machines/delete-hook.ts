@@ -12,8 +12,7 @@ import type { StoredResource } from "../../provider/model/program/stack-state";
 import { readNodeOutputs } from "../../provider/state/outputs";
 import { requestStoredState } from "../stored-state";
 import { findSignOfLife, readClusterOf } from "./cluster";
-import { readCommand } from "./final-check";
-import { plainValues, program } from "./monitor";
+import { plainValues, program, readCommand } from "./monitor";
 import { findNodesOn, nameOf, readMachines } from "./stored-machines";
 
 /** Milliseconds without any operation in the cluster, after which the node is not about to leave. */

@@ -4,7 +4,6 @@
  * only if the run does not skip the node.
  */
 import { isDeepStrictEqual } from "node:util";
-import { readArgumentsOfAncestor, readArgumentsOfChild } from "../../provider/adapters/local/engine-arguments";
 import { type Message, splitLines } from "../../provider/basics/message";
 import { shortLines } from "../../provider/basics/text";
 import { addressesOfNode, ownAddressesOf, ownsAddress } from "../../provider/decide/inventory/machine-resource";
@@ -14,12 +13,11 @@ import {
     replaceNodesFirstAdvice,
 } from "../../provider/model/program/machine-advice";
 import { isNodeUrn } from "../../provider/model/program/owner";
-import { parsePulumiCommand, type PulumiCommand } from "../../provider/model/program/pulumi-command";
 import { willCheck } from "../../provider/model/program/selection";
 import type { StoredResource } from "../../provider/model/program/stack-state";
 import { asArray, asKnownString, containsUnknown } from "../../provider/model/raw-object";
 import { sdk } from "../program-sdk";
-import { findRegistration, isInlineProgram, type Registration, registrations } from "./monitor";
+import { findRegistration, readCommand, type Registration, registrations } from "./monitor";
 import { nameOf, readMachines, type StoredMachines } from "./stored-machines";
 
 interface Danger {
@@ -111,13 +109,6 @@ function isKept(machine: StoredResource, step: Registration | undefined, node: S
         id !== "" && !isNodeUrn(urn) && ownsAddress({ urn, outputs }, addresses);
     // An alias may have renamed it.
     return step === undefined ? registrations().entries().some(ownsNode) : ownsNode([machine.urn, step]);
-}
-
-export function readCommand(): PulumiCommand {
-    const args = isInlineProgram()
-        ? readArgumentsOfChild(sdk.getStack())
-        : readArgumentsOfAncestor(process.env["PULUMI_NODEJS_ENGINE"] ?? "");
-    return parsePulumiCommand(args, process.env);
 }
 
 /** If the CLI's flags cannot be read, the run may delete anything. */

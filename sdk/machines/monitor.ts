@@ -3,8 +3,10 @@
  * result of its step and the end of the program all visible. A transformation sees none of them.
  */
 import type * as Messages from "@pulumi/pulumi/proto/resource_pb";
+import { readArgumentsOfAncestor, readArgumentsOfChild } from "../../provider/adapters/local/engine-arguments";
 import { messageOf } from "../../provider/basics/errors";
 import { isNodeUrn } from "../../provider/model/program/owner";
+import { parsePulumiCommand, type PulumiCommand } from "../../provider/model/program/pulumi-command";
 import { asString, objectAt, objectOrEmpty, type RawObject } from "../../provider/model/raw-object";
 import { listLinkInputs } from "../declared-nodes";
 import { oncePerRun } from "../program-run";
@@ -109,6 +111,13 @@ export function interceptRun(guards: Guards): void {
 export function isInlineProgram(): boolean {
     const state = loadSdkModule("runtime/state") as object;
     return requireMembers<{ getLocalStore(): unknown }>(state, ["getLocalStore"]).getLocalStore() !== undefined;
+}
+
+export function readCommand(): PulumiCommand {
+    const args = isInlineProgram()
+        ? readArgumentsOfChild(sdk.getStack())
+        : readArgumentsOfAncestor(process.env["PULUMI_NODEJS_ENGINE"] ?? "");
+    return parsePulumiCommand(args, process.env);
 }
 
 /** Also finds the resources that another process has registered, such as the children of a packaged component. */

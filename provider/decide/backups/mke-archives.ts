@@ -1,5 +1,6 @@
 /** Names and selects the copies of MKE's scheduled backups. */
 import { posix } from "node:path";
+import { formatCompactTime } from "../../basics/text";
 
 const COPIES_KEPT = 10;
 /** MKE documents only that its archives are tar files, and that a log may be beside each. */
@@ -17,7 +18,7 @@ export function nameMkeCopies(fileTimes: ReadonlyMap<string, number>, nodeName: 
     const newest = archives.toSorted(([, a], [, b]) => b - a).slice(0, COPIES_KEPT);
     return new Map(
         newest.map(([path, seconds]) => {
-            const time = new Date(seconds * 1000).toISOString().replace(/\.\d+|[-:]/g, "");
+            const time = formatCompactTime(new Date(seconds * 1000));
             // An upload accepts only shell-safe names.
             return [path, `${time}-${nodeName}-${posix.basename(path).replace(/[^\w.+@%=-]/g, "_")}`];
         }),

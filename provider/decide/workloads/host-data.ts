@@ -44,16 +44,21 @@ export function isSystemPath(
     );
 }
 
-/** True if the pod may replace one that has left the Node since its cordon, outage or deletion. */
-export function mayHaveMovedFrom(node: NodeObject, pod: WorkloadPod, podsOnNode: readonly WorkloadPod[]): boolean {
-    if (isStandIn(node)) return true;
+/** The pods elsewhere that may replace one that has left the Node since its cordon, outage or deletion. */
+export function selectMovedPods(node: NodeObject, pods: readonly WorkloadPod[]): WorkloadPod[] {
+    const [podsOnNode, others] = [
+        pods.filter(({ nodeName }) => nodeName === node.name),
+        pods.filter(({ nodeName }) => nodeName !== node.name),
+    ];
+    if (isStandIn(node)) return others;
     const { ready, unschedulable, cordonedAt = 0 } = node;
     // A change between "False" and "Unknown" resets the Node's time, but not that of the pods that stay down.
     const downPods = podsOnNode.filter(({ ownerKind, state }) => ownerKind === "DaemonSet" && state !== "ready");
     const downSince = Math.min(node.readySince, ...downPods.map(({ readySince }) => readySince || Infinity));
     const since = Math.min(ready ? Infinity : downSince, unschedulable ? cordonedAt : Infinity);
-    const ranElsewhere = pod.nodeName !== undefined && pod.createdAt > 0 && pod.createdAt < since - RECORDING_DELAY_MS;
-    return !ranElsewhere && matchesNodeAffinity(node, pod);
+    const ranElsewhere = ({ nodeName, createdAt }: WorkloadPod): boolean =>
+        nodeName !== undefined && createdAt > 0 && createdAt < since - RECORDING_DELAY_MS;
+    return others.filter((pod) => !ranElsewhere(pod) && matchesNodeAffinity(node, pod));
 }
 
 export interface HostPathUse {

@@ -8,7 +8,7 @@ import { LocalDirectory } from "../../adapters/local/local-directory";
 import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
-import { formatMiB } from "../../basics/text";
+import { formatCompactTime, formatMiB } from "../../basics/text";
 import type { SurvivorConnection } from "../../cluster/survivor";
 import type { StoredArchive } from "../../model/recovery/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
@@ -138,7 +138,7 @@ async function createArchive(
 }
 
 function localArchiveName({ when, change }: BackupTrigger, nodeName: string, backup: BackupInputs, now: Date): string {
-    const time = now.toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
+    const time = formatCompactTime(now);
     const prefix = when === "after" ? "post_" : "";
     return `${prefix}${time}-${nodeName}-${fileNamePart(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
 }

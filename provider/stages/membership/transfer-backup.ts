@@ -34,7 +34,9 @@ export async function transferBackup(backup: Backup, source: Host, heir: Host, d
         return isExported ? { obstacle: `${heir.address} mounts ${directory} from this host` } : "shared";
     }
     for (const file of files) {
-        const obstacle = await copyFile(file, copyPath ?? file.path, source, heir, deadline);
+        const destination = copyPath ?? file.path;
+        if (posix.dirname(destination) !== directory) await makeDirectory(heir, posix.dirname(destination), deadline);
+        const obstacle = await copyFile(file, destination, source, heir, deadline);
         if (obstacle !== undefined) return { obstacle };
     }
     if (copyPath !== undefined) return "copied";
@@ -66,7 +68,6 @@ async function copyFile(
     deadline: Deadline,
 ): Promise<string | undefined> {
     const size = Number.parseInt(sizeAndMtime, 10);
-    await makeDirectory(heir, posix.dirname(path), deadline);
     const disk = await heir.volumes.describe({ path: posix.dirname(path), claimUid: "" }, deadline);
     if (!hasRoomForBackup(disk, size)) return `${heir.address} has only ${formatMiB(disk.bytes.free)} free`;
     await retryingTransfer(deadline, async () => {

@@ -9,7 +9,7 @@ import {
     isOperatorsServer,
     isProtected,
     isSystemPath,
-    mayHaveMovedFrom,
+    selectMovedPods,
 } from "../../decide/workloads/host-data";
 import { protectsWorkloads } from "../../decide/workloads/protection";
 import { isLocalTo, mayBeDeletedWithNode, mayBeOn, survivesReinstall } from "../../decide/workloads/volumes";
@@ -48,8 +48,7 @@ async function readHostPaths(
     const mayHaveLostPods = host !== undefined && (!node.ready || node.unschedulable);
     const pods = await (mayHaveLostPods ? workloads.allPods() : workloads.podsOn(node.name));
     const isHere = (pod: WorkloadPod): boolean => pod.nodeName === node.name;
-    const podsHere = pods.filter(isHere);
-    const users = [...pods.filter((pod) => !isHere(pod) && mayHaveMovedFrom(node, pod, podsHere)), ...podsHere]
+    const users = [...selectMovedPods(node, pods), ...pods.filter(isHere)]
         .filter(({ ownerKind, mirror }) => ownerKind !== "DaemonSet" && !mirror)
         .flatMap((pod) => (pod.writableHostPaths ?? []).map((path) => ({ path, pod })))
         .filter(({ path }) => !isSystemPath(path, inputs));
