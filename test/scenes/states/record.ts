@@ -9,6 +9,7 @@ import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
 import { installPlugin } from "../e2e/remote-cluster";
 import { storeKeys } from "./decrypt";
+import { pruneRecordings } from "./prune";
 import { allRecorded, compactRecordings, isRecorded, readRecording, recordingOf, writeRecording } from "./recording";
 import {
     ANNOTATION,
@@ -112,6 +113,7 @@ async function main(): Promise<void> {
         if (lastRelease === release && !isRecorded(release, name))
             process.stdout.write(`${await record(pulumi, release, name)}\n`);
     }
+    pruneRecordings();
     compactRecordings();
     storeKeys(allRecorded().map((recorded) => readRecording(recorded.release, recorded.name).state));
 }

@@ -214,6 +214,6 @@ export function writeRecording(recording: Recording): string {
     return path;
 }
 
-function fileOf(release: string, scene: SceneName): string {
+export function fileOf(release: string, scene: SceneName): string {
     return join(FOLDER, release, `${scene}.json`);
 }

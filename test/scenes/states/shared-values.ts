@@ -21,16 +21,12 @@ export function shareRepeats(documents: readonly unknown[]): { texts: string[]; 
     });
     const shared: SharedValues = {};
     const encode = (document: unknown): string =>
-        JSON.stringify(
-            document,
-            (_, value: unknown) => {
-                const key = hashOf(value);
-                if (value === document || !repeated.has(key)) return value;
-                shared[key] ??= JSON.parse(encode(value));
-                return { $shared: key };
-            },
-            1,
-        );
+        JSON.stringify(document, (_, value: unknown) => {
+            const key = hashOf(value);
+            if (value === document || !repeated.has(key)) return value;
+            shared[key] ??= JSON.parse(encode(value));
+            return { $shared: key };
+        });
     return { texts: documents.map(encode), shared };
 }
 
