@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
+import { timesOutEarly } from "./early-timeout";
 import { requireEngine } from "./engine";
 import { type Advice, isFailure, MAY_PASS, messageOf, reasonOf, TimeoutError } from "./errors";
 import { withoutWaiting } from "./retry-scope";
@@ -116,7 +117,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
             if (!shouldIgnoreFailure) lastSeen = { ...lastSeen, failure: result.failed };
         }
         deadline.reportStatus(describeLastSeen(lastSeen));
-        if (deadline.expired) throw waitTimeoutError(options, lastSeen);
+        if (deadline.expired || (await timesOutEarly())) throw waitTimeoutError(options, lastSeen);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
         const pause = pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options);

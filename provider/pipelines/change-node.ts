@@ -54,8 +54,8 @@ import {
     removeOldDropIns,
     rollBackUpgrade,
     switchVersion,
-    verifyVersionSwitch,
 } from "./switch-version";
+import { verifyUpgrade } from "./verify-upgrade";
 import { returnToService } from "./return-to-service";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
@@ -160,7 +160,8 @@ const waitForApiAfterBoot = pipeline(
         kind === "controller" && clusterFacts.members.length <= 2 && waitForK0sAfterRestart,
 );
 
-const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, repair }: NodeUpdate) => {
+const changeVersion = pipeline((_: HostOperation, update: NodeUpdate) => {
+    const { upgrade, rollback, changes, repair } = update;
     const isStopped = repair.action === "start";
     if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, isStopped);
     return (
@@ -175,7 +176,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
                     !isStopped && step(retireOldBundles, changes.previous.files),
                 ],
             }),
-            step(verifyVersionSwitch, upgrade),
+            step(verifyUpgrade, upgrade, update),
         ]
     );
 });
@@ -219,7 +220,7 @@ const verifyLastChange = pipeline(
             context,
         );
         // An upgrade needs no restart if k0s already runs the new version. Only its verification remains.
-        const versionCheck = upgrade?.restart === false ? step(verifyVersionSwitch, upgrade) : undefined;
+        const versionCheck = upgrade?.restart === false ? step(verifyUpgrade, upgrade, context) : undefined;
         // Maintenance commands and reboots do not verify the node themselves.
         if (maintenance !== undefined && maintenance.nextStep !== "nothing")
             return [step(waitForHost, onNewNode), versionCheck ?? waitForNodeAndProcesses];

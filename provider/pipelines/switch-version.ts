@@ -111,12 +111,16 @@ export const removeObsoleteFilesExcept = pipeline(
     },
 );
 
-export const verifyVersionSwitch = pipeline(({ kind }: HostOperation, change: VersionChange) => [
+export const waitForVersion = pipeline(({ kind }: HostOperation, change: VersionChange) => [
     waitForK0sAfterRestart,
     verifyAfterRestart,
     kind === "controller" && waitForKubelet,
     step(verifyVersion, change),
     relabelBinaries,
+]);
+
+export const verifyVersionSwitch = pipeline((_: HostOperation, change: VersionChange) => [
+    step(waitForVersion, change),
     waitForNodeAndProcesses,
 ]);
 

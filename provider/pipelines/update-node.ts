@@ -16,12 +16,13 @@ import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maint
 import type { HostOperation } from "../stages/operation";
 import { repairNextStart } from "../stages/service/repair-next-start";
 import { discardRestorePointIfRecovered } from "../stages/service/restore-point";
+import { needsDrainForContainerd } from "../stages/upgrade/container-runtime";
 import { action } from "../stages/stage";
 import { requireAnnouncedRestart } from "./announced-restart";
 import { revertIfClusterIsHarmed } from "./cluster-settings";
 import { runUpdateChecks, updateContextOf } from "./update-checks";
 import { holdPoolSlot } from "./drain";
-import { around, pipeline, step, runSteps, titlesOf } from "./pipeline";
+import { around, pipeline, step, StepResult, runSteps, titlesOf } from "./pipeline";
 import { registerExistingNode } from "./reconcile-node";
 import { rollBackIfWritesFail } from "./reconfigure-node";
 import { CHANGE_PHASES, runChangePhases } from "./run-phases";
@@ -29,6 +30,7 @@ import { type CheckedUpdate, checkedUpdateOf, phasesOf } from "./update-phases";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
+    const drain = new StepResult(plan.drain && plan.maySkipDrain !== true);
     return [
         // Both steps run the same check, but only `checkVersions` logs it. The condition means that a change in the
         // program needs a restart or a reboot. `withoutRepairs` leaves out restarts that only fix a broken node.
@@ -36,8 +38,11 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
         // The checks read the files that this step restores.
         plan.repair.nextStart && step(repairNextStart, { ...plan.repair.nextStart, applied: plan.changes.previous }),
         step(runUpdateChecks, context),
-        // Only the checks determine whether the new k0s settings need a restart.
-        pipeline<HostOperation>(() => step(applyUpdate, checkedUpdateOf(operation, context))),
+        plan.maySkipDrain && plan.upgrade && drain.captureFrom(needsDrainForContainerd, plan.upgrade),
+        // Only the checks determine whether the new k0s settings need a restart, and a patch release a drain.
+        pipeline<HostOperation>(() =>
+            step(applyUpdate, checkedUpdateOf(operation, { ...context, drain: drain.value })),
+        ),
     ];
 });
 
@@ -101,7 +106,8 @@ function withResumeAdvice(
     return cause.topic === "system-pods" ? error.withAddedAdvice(acceptNodeAdvice(nodeName)) : error;
 }
 
-function revertUpgradeAdvice({ kind, clusterFacts }: HostOperation): string {
+function revertUpgradeAdvice({ kind, clusterFacts, progress }: HostOperation): string {
+    if (progress.hasRestoredBinary) return "If no other node was upgraded, you can revert `k0s.version` instead.";
     return kind === "controller" && clusterFacts.members.length <= 2
         ? "While this controller is down there is no API, so it must be repaired on the host first."
         : "If no other node was upgraded, reverting `k0s.version` rolls this one back, provided that its data is still compatible.";

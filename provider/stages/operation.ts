@@ -225,6 +225,8 @@ export interface Progress {
      * it has left nothing behind, so its resource is not kept in the Pulumi state.
      */
     hostChanged: boolean;
+    /** The upgrade has failed, and k0s runs again with its previous binary. */
+    hasRestoredBinary?: true;
     /** pulumi-mke installed the k0s binary, so a removal deletes it. */
     installedBinary: boolean;
     /** Whether this operation adopts an existing node, joins a new node, or rebuilds (removes and rejoins) a node. */

@@ -4,6 +4,7 @@ import type { HostFacts, HostMarker } from "../../model/host";
 import type { Listener } from "../../model/checks/kubelet-start";
 import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/options/proxy";
+import type { RawObject } from "../../model/raw-object";
 import type { StoredFile } from "../../model/recovery/backups";
 import type { BackupManifest } from "../../model/recovery/restore";
 import type { HostAssets, PathPermissions } from "./host-assets";
@@ -44,6 +45,8 @@ export interface HostView {
     openFile(path: string, deadline: Deadline): Promise<{ readonly size: number; readonly content: Readable }>;
     /** The trimmed output of `<path> version`. Undefined if the binary is missing or does not run. */
     k0sVersion(path: string, deadline: Deadline): Promise<string | undefined>;
+    /** The output of `<path> version --json`, such as `{ k0s, containerd }`. Empty if the binary prints none. */
+    k0sComponents(path: string, deadline: Deadline): Promise<RawObject>;
     sha256(path: string, deadline: Deadline): Promise<string | undefined>;
     /**
      * The state of the k0s service, without a full probe. `active` and `sub` use the values of systemd's ActiveState

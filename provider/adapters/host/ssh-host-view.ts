@@ -6,6 +6,7 @@ import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
 import type { Listener } from "../../model/checks/kubelet-start";
+import { parseJsonObject, type RawObject } from "../../model/raw-object";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { isShellSafePath } from "./command-line";
 import { FileReader } from "./file-reader";
@@ -99,6 +100,12 @@ export abstract class SshHostView implements HostView {
     async k0sVersion(path: string, deadline: Deadline): Promise<string | undefined> {
         const output = await this.runScript("k0s-version", { K0S: path }, "reading the k0s version", deadline);
         return output.toString().trim() || undefined;
+    }
+
+    async k0sComponents(path: string, deadline: Deadline): Promise<RawObject> {
+        const variables = { K0S: path, FLAG: "--json" };
+        const output = await this.runScript("k0s-version", variables, "reading the k0s version", deadline);
+        return parseJsonObject(output.toString());
     }
 
     async sha256(path: string, deadline: Deadline): Promise<string | undefined> {

@@ -8,12 +8,15 @@ import { shortList } from "../../basics/text";
 import { addressesOf } from "../../model/addresses";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { isOlder } from "../../model/versions/k0s-version";
+import { haveSameMinor, mayUpgradeUndrained } from "../../model/versions/undrained-upgrade";
+import type { RawObject } from "../../model/raw-object";
 import type { RemainingMaintenance } from "../../model/rollout/maintenance";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { keepsPodsOff, taintId } from "../host/taints";
 import type { Problem } from "../health/cluster-health";
 import { hasWorkingKubelet } from "../health/readiness";
+import { ownershipMarkerOf } from "../identity/identity";
 import { refuseRestartIfRenamed } from "../identity/renamed-host";
 import { hasUnverifiedChange, unfinishedUpdatesOnNode } from "./unfinished-update";
 import type { Changes } from "../tasks/changes";
@@ -31,6 +34,7 @@ import {
     PLANNING_UPGRADE,
     planUpgrade,
     type Upgrade,
+    type VersionChange,
 } from "../upgrade/plan-upgrade";
 import type { Refusal } from "../plans/refusal";
 import { isNodeWorking, type Repair } from "../repair/repair-plan";
@@ -50,6 +54,14 @@ export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
     readonly api: ApiAccess;
     /** True if this update only repairs the node, and leaves the maintenance to a later update. */
     readonly postponesMaintenance: boolean;
+    /** The program's `drain`, without defaults. */
+    readonly declaredDrain?: RawObject | undefined;
+}
+
+/** The way back to the previous binary, for an undrained node that fails its upgrade. */
+export interface Fallback extends VersionChange {
+    /** Another Node can take the pods, so a node that starts too slowly to keep them can be drained instead. */
+    readonly canDrain: boolean;
 }
 
 export interface TurnPlan {
@@ -60,6 +72,9 @@ export interface TurnPlan {
     /** True if a change to the Pulumi program causes the disruption. Unlike a repair, such a turn can wait. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
+    /** The drain is skipped after all if containerd keeps its minor version, which only the staged binary shows. */
+    readonly maySkipDrain?: boolean;
+    readonly fallback?: Fallback | undefined;
     /** True if an earlier run changed the node, and the node has not passed its health checks since. */
     readonly isResumed: boolean;
     /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
@@ -86,12 +101,16 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     const dueWork = { ...situation, upgrade, maintenance };
     const sequence = planChangeSequence(dueWork, inputs);
     const isVoluntary = goesOutOfService || interruptsHealthyNode(dueWork, sequence);
+    const drain = goesOutOfService && findReasonToSkipDrain(situation) === undefined;
+    const onlyUpgrades = upgrade !== undefined && !isDisruptive(maintenance);
     return {
         upgrade,
         maintenance,
         sequence,
         isVoluntary,
-        drain: goesOutOfService && findReasonToSkipDrain(situation) === undefined,
+        drain,
+        maySkipDrain: drain && onlyUpgrades && mayUpgradeUndrained(upgrade, inputs, situation.declaredDrain),
+        fallback: onlyUpgrades ? planFallback(situation, upgrade) : undefined,
         isResumed: hasUnverifiedChange(situation),
         staysInMaintenance: maintenance === undefined && unfinishedUpdatesOnNode(situation).includes("maintenance"),
         blockers: [
@@ -146,6 +165,21 @@ function refuseDisruption(
     return restartsK0s ? renameRefusal : undefined;
 }
 
+/** Only a patch release is certain to leave the node's data readable for the previous binary. */
+function planFallback(situation: TurnSituation, { from, to, binary }: Upgrade): Fallback | undefined {
+    const record = ownershipMarkerOf(situation.host)?.operation;
+    const previous = record?.kind === "upgrade" ? record.origin?.version : from;
+    if (previous === undefined || previous === to || !haveSameMinor(previous, to) || !mayHavePods(situation))
+        return undefined;
+    return { from: to, to: previous, binary, canDrain: canMovePods(situation) };
+}
+
+/** False for the role "controller", which runs no kubelet, and for a Node that an earlier run has drained. */
+function mayHavePods({ inputs, cluster, nodeName }: TurnSituation): boolean {
+    const isDrained = findNodeByName(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
+    return inputs.role !== "controller" && !isDrained;
+}
+
 function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
     const { cluster, nodeName, host, inputs, repair } = situation;
     const node = findNodeByName(cluster.nodes, nodeName);
@@ -174,10 +208,7 @@ function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
 }
 
 function undrainedRebootWarnings(situation: TurnSituation): string[] {
-    const { inputs, cluster, nodeName } = situation;
-    const isDrained = findNodeByName(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
-    // The role "controller", unlike "controller+worker", runs no kubelet and so has no pods to drain.
-    if (inputs.role === "controller" || isDrained) return [];
+    if (!mayHavePods(situation)) return [];
     const reason = findReasonToSkipDrain(situation);
     if (reason === undefined) return [];
     return [`the node is not drained, because ${reason}; a reboot stops its pods regardless of disruption budgets`];

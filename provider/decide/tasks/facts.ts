@@ -9,6 +9,7 @@ import type { ActualValues } from "../../model/settings/declared-values";
 import type { OpenEffect } from "../../model/effects";
 import type { Ghost } from "../../model/membership/ghost";
 import type { HostFacts, OperationRecord } from "../../model/host";
+import type { RawObject } from "../../model/raw-object";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import type { RemovalContext } from "../../model/program/manifest";
@@ -105,6 +106,8 @@ export interface RunFacts extends Announced {
      * lose the only API server that they use.
      */
     readonly mayStrandWorkers: boolean;
+    /** The node's `drain` in the program, without defaults. Undefined if there is no program, as in `inspect`. */
+    readonly declaredDrain?: RawObject | undefined;
     /** Names of the Nodes that this run is currently restarting, upgrading or maintaining. */
     readonly inProgress: readonly string[];
     /** The node whose failure has stopped the rollout. */

@@ -178,6 +178,7 @@ export function buildFacts(
             // What the run knows about the nodes that it removes.
             departures: run.departures(clusterId),
             mayStrandWorkers: allowsStrandedWorkers(run.program.checkedInputs(), inputs),
+            declaredDrain: run.program.declarationOf(inputs)?.drain,
             inProgress: run.rolloutOf(clusterId).listChangingNodes(),
             // A "turn" is one node's part of a rolling change. After a node fails, further turns are blocked, so that
             // no other healthy node is taken out of service.

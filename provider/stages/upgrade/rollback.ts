@@ -1,6 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { refuseRollback, type Rollback } from "../../decide/upgrade/plan-rollback";
+import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import type { UpgradeOrigin } from "../../model/host";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
@@ -88,10 +89,11 @@ async function requireUnchangedExecutables(
 export const rollBackBinary = stage(
     "restoring the previous k0s binary",
     ({ timeouts }) => timeouts.stop,
-    async ({ target, heldLock }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {
+    async ({ target, heldLock }: HostOperation, { binary, to }: VersionChange, deadline: Deadline) => {
         await heldLock.assertHeld();
         if ((await target.k0sVersion(binary, deadline)) !== to)
             await target.moveFile(previousBinaryPath(binary), binary, deadline);
         return to;
     },
+    { runsAfterEngineExit: true },
 );

@@ -58,6 +58,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
         swapExecutable: installBinary,
         restoreExecutable: installBinary,
         k0sVersion: async (path) => files.get(path),
+        k0sComponents: async (path) => ({ k0s: files.get(path) }),
         sha256: async () => "ab12",
         createJoinToken: async () => ({ token: JOIN_TOKEN, id: "abcdef" }),
         invalidateJoinToken: noop,

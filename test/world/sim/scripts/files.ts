@@ -1,7 +1,7 @@
 /** Simulates the provider's scripts that read, write, upload and download files. */
 import { sha256Hex } from "../model/checksum";
 import { type FileSystem, parentOf } from "../model/file-system";
-import { versionOfBinary } from "../model/k0s-binary";
+import { componentsOfBinary, versionOfBinary } from "../model/k0s-binary";
 import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 const UPLOAD_PREFIX = ".pulumi-mke-upload-";
@@ -125,7 +125,9 @@ export const FILE_SCRIPTS = {
 
     "k0s-version"({ files }, args) {
         const version = k0sVersionAt(files, args.get("K0S"));
-        return version === undefined ? [] : [version];
+        if (version === undefined) return [];
+        if (args.all["FLAG"] !== "--json") return [version];
+        return JSON.stringify(componentsOfBinary(files.read(args.get("K0S"))), undefined, 3).split("\n");
     },
 } satisfies ScriptHandlers;
 

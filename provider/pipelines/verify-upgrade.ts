@@ -1,0 +1,75 @@
+/**
+ * Verifies a node after its upgrade. A drained node that fails can wait for the next run. An undrained node still has
+ * its pods, so it gets its previous binary back at once.
+ */
+import { bestEffort } from "../basics/best-effort";
+import { Deadline } from "../basics/deadline";
+import { withEarlyTimeout } from "../basics/early-timeout";
+import { reasonOf, recover } from "../basics/errors";
+import type { Fallback } from "../decide/rollout/plan-node-update";
+import type { NodeUpdate } from "../decide/tasks/update";
+import type { Upgrade } from "../decide/upgrade/plan-upgrade";
+import { withRollbackLock } from "../lock/rollback-lock";
+import { HEALTH_CHECK } from "../model/checks/health";
+import { extendLockLease } from "../stages/hold-lock";
+import type { HostOperation } from "../stages/operation";
+import { isRollbackQuorumSafe, restoreAndRestart } from "../stages/service/reconfigure-service";
+import { listEtcdPeers } from "../stages/service/restore-point";
+import { reinstateOldBundles } from "../stages/upgrade/image-bundles";
+import { rollBackBinary } from "../stages/upgrade/rollback";
+import { around, pipeline, step } from "./pipeline";
+import { verifyVersionSwitch, waitForVersion } from "./switch-version";
+
+/** By default, Kubernetes evicts pods 300 s after their Node has become NotReady. The rest is for the second restart. */
+const RETURN_SECONDS = 180;
+const SLOW_NODE_ADVICE = `An undrained node must be Ready within ${RETURN_SECONDS} s. If this one needs longer, set \`drain.enabled: true\`.`;
+
+export const verifyUpgrade = pipeline((_: HostOperation, upgrade: Upgrade, { drain, fallback }: NodeUpdate) => {
+    const verify = step(verifyVersionSwitch, upgrade);
+    if (drain || fallback === undefined) return verify;
+    return around<HostOperation>((operation, run) => fallBackOnFailure(operation, fallback, run), verify);
+});
+
+async function fallBackOnFailure(
+    operation: HostOperation,
+    fallback: Fallback,
+    run: () => Promise<void>,
+): Promise<void> {
+    const { cluster, nodeName, progress } = operation;
+    const limit = Deadline.afterSeconds(RETURN_SECONDS);
+    const hasLimit = fallback.canDrain && progress.baseline?.[HEALTH_CHECK.ready]?.status === "ok";
+    let isLate = false;
+    const isEvictionNear = async (): Promise<boolean> =>
+        (isLate ||= hasLimit && limit.expired && (await bestEffort(cluster.kube.node(nodeName)))?.ready === false);
+    await recover(withEarlyTimeout(isEvictionNear, run), ["timeout", "command-failed"], async (error) => {
+        const outcome = await recover(
+            restorePreviousBinary(withRollbackLock(operation), fallback),
+            "any",
+            (failure) => `The rollback to k0s ${fallback.to} failed too: ${reasonOf(failure)}.`,
+        );
+        const explained = error.withAddedAdvice(outcome);
+        throw isLate ? explained.withAddedAdvice(SLOW_NODE_ADVICE) : explained;
+    });
+}
+
+/**
+ * Needs no API, which is down without one of at most two controllers. The upgrade stays recorded as unfinished, so the
+ * other nodes wait until a later run has repeated or reverted it. Returns the outcome, for the error message.
+ */
+async function restorePreviousBinary(upgraded: HostOperation, fallback: Fallback): Promise<string> {
+    const { hostFacts, cluster, kind, log, nodeName, progress } = upgraded;
+    const peers = listEtcdPeers(upgraded);
+    if (!(await isRollbackQuorumSafe(upgraded, peers, cluster)))
+        return `It keeps k0s ${fallback.from}, because another restart is unsafe while other etcd members are unhealthy.`;
+    log.warn(`${nodeName} is rolled back to k0s ${fallback.to}, because it still has its pods`);
+    // A restart is refused if the binary is older than the running k0s, which an earlier run may have upgraded.
+    const status = { ...hostFacts.status, version: fallback.to };
+    const operation = { ...upgraded, hostFacts: { ...hostFacts, status } };
+    if (kind === "controller") await extendLockLease(operation);
+    await reinstateOldBundles(operation);
+    await rollBackBinary(operation, fallback);
+    await restoreAndRestart(operation, [], peers, cluster);
+    await waitForVersion(operation, fallback);
+    progress.hasRestoredBinary = true;
+    return `Its previous binary was restored, and it runs k0s ${fallback.to} again.`;
+}
