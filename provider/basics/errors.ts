@@ -54,6 +54,8 @@ export interface ErrorDetails extends Message {
     readonly isTransient?: boolean;
     /** The host is hardened, and the advice names the settings that it needs. Other hosts probably need them too. */
     readonly isHardened?: true;
+    /** A check has found an obstacle that no step of the run is expected to remove, so it fails a live preview. */
+    readonly isFinal?: boolean;
     /** The SSH server has rejected every credential. */
     readonly isLoginRejected?: true;
     /** Neither the connection settings nor the environment have an SSH credential. */

@@ -85,9 +85,11 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
                 unchecked.push(`${name} (${reasonOf(error)})`);
                 continue;
             }
+            const { isFinal = false } = error.details;
+            const isLocal = isFinal || requiredAccess === "host" || isFailure(error, "invalid-input");
             failed.push({
-                refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false },
-                dependsOnInfrastructure,
+                refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false, ...(isLocal && { isLocal }) },
+                dependsOnInfrastructure: dependsOnInfrastructure && !isFinal,
             });
             if (!dependsOnInfrastructure) break;
         }

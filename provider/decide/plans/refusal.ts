@@ -24,6 +24,8 @@ export interface Refusal extends Diagnosis, Pick<ErrorDetails, "matrixCell"> {
      * example, a controller cannot leave while a worker depends on it, but the run may delete that worker too.
      */
     readonly mayResolveInRun?: true;
+    /** The cause is on the node's own host or in its inputs, so no change to another node can remove it. */
+    readonly isLocal?: boolean;
     /** The workers that would lose the API with this controller. Redirecting them removes the cause. */
     readonly strandedWorkers?: readonly NodeObject[];
     /** Repairing this drift needs more than `diff` has announced. The update stores it and is deferred; it does not fail. */

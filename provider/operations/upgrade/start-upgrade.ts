@@ -13,10 +13,14 @@ import { toRefusedError } from "../../decide/plans/refusal";
 import { upgradeByJoin } from "../../decide/upgrade/upgrade-by-join";
 import type { ClusterFacts } from "../../model/cluster";
 import { imageBundlesOf } from "../../model/machine/image-bundles";
+import type { NodeInputs } from "../../model/inputs";
 import type { DeclaredDependent } from "../../model/program/intent";
+import { containsCiphertext } from "../../model/program/stack-state";
+import { isObject } from "../../model/raw-object";
 import { upgradeTarget } from "../../model/versions/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
 import { diagnosticRowOf } from "../../state/outputs";
+import { readStoredNodes } from "../inventory/lists";
 import { validDependentInputs, inputsOfDependent } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import { tryConnectAndProbe } from "../reconcile/other-hosts";
@@ -95,5 +99,18 @@ async function findPendingUpgrade(
         machine.inputs,
         session.cluster.helperControllerFacts.clusterId,
     );
-    return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };
+    if (pending === undefined || "skipped" in pending) return pending;
+    const withFiles = { ...machine, previousFiles: await readStoredFiles(session, dependent) };
+    return { machine: withFiles, ...pending };
+}
+
+/** Pulumi has not shown the dependent's state yet. Undefined if the exported state is unreadable, or has secret files. */
+async function readStoredFiles(
+    { run }: Session,
+    { kind, owner }: DeclaredDependent,
+): Promise<NodeInputs["files"] | undefined> {
+    const stored = await readStoredNodes(run, owner);
+    if ("unreadable" in stored) return undefined;
+    const files = stored.nodes.find((node) => node.kind === kind && node.owner === owner)?.resource?.outputs["files"];
+    return isObject(files) && !containsCiphertext(files) ? (files as NodeInputs["files"]) : undefined;
 }

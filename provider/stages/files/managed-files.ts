@@ -67,7 +67,8 @@ interface FilesPlan {
     readonly filesToKeep: readonly (PathPermissions & { readonly markerEntry: string })[];
     /** Directories to create, parents first. */
     readonly directories: readonly string[];
-    readonly pathsToPreserve: readonly string[];
+    /** Files of others that are replaced, as they are now. */
+    readonly filesToPreserve: readonly FileFacts[];
 }
 
 const hasFiles = ({ inputs }: InstallContext): boolean => Object.keys(inputs.files).length > 0;
@@ -92,13 +93,13 @@ export const writeManagedFiles = onlyIf(
         ({ timeouts }) => timeouts.files,
         async (operation: InstallContext, deadline: Deadline) => {
             const { target, heldLock } = operation;
-            const { filesToWrite, filesToKeep, directories, pathsToPreserve } = await planFiles(
+            const { filesToWrite, filesToKeep, directories, filesToPreserve } = await planFiles(
                 operation,
                 COPY_STAGE,
                 deadline,
             );
             await heldLock.assertHeld();
-            await keepCopies(operation, pathsToPreserve, deadline);
+            await takeOverFiles(operation, filesToPreserve, deadline);
             for (const { path, isNew } of filesToWrite) if (!isNew) await keepPreviousBundle(operation, path, deadline);
             const markerEntries = {
                 ...recordedFiles(operation),
@@ -130,6 +131,24 @@ export const writeManagedFiles = onlyIf(
         },
     ),
 );
+
+/** Keeps a copy of each file. A bundle also gets a marker entry, so that it is kept for a rollback like a managed one. */
+async function takeOverFiles(
+    operation: InstallContext,
+    files: readonly FileFacts[],
+    deadline: Deadline,
+): Promise<void> {
+    await keepCopies(
+        operation,
+        files.map(({ path }) => path),
+        deadline,
+    );
+    for (const { path, sha256 = "", sizeAndMtime = "0 0" } of files) {
+        if (!isImageBundle(path, operation.inputs)) continue;
+        const entries = { ...recordedFiles(operation), [path]: `${sha256} ${sizeAndMtime}` };
+        await recordManagedFiles(operation, entries, { files: [path] }, deadline);
+    }
+}
 
 /** A deleted file that the program lists again is in place now, even if an administrator has put it there. */
 async function forgetDeletions(operation: InstallContext, deadline: Deadline): Promise<void> {
@@ -297,7 +316,8 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     ];
     await refuseUnknownOwners(operation, [...filesToWrite, ...filesToKeep], stageName, deadline);
     const directories = paths.filter((path) => factsByPath.get(path)?.kind === "absent" && !(path in inputs.files));
-    return { filesToWrite, filesToKeep, directories, pathsToPreserve: pathsWith("copy-first") };
+    const filesToPreserve = pathsWith("copy-first").flatMap((path) => factsByPath.get(path) ?? []);
+    return { filesToWrite, filesToKeep, directories, filesToPreserve };
 }
 
 /** True if pulumi-mke wrote the file, and the probe found the content that the marker records. */
@@ -321,16 +341,18 @@ export async function sha256OfInput(path: string, file: HostFile): Promise<strin
 
 function refuseUnmanagedFiles(operation: InstallContext, stageName: string, paths: readonly string[]): void {
     if (paths.length === 0) return;
-    const hasManifest = paths.some((path) => manifestNameOf(path, operation.inputs.dataDir) !== undefined);
+    const manifests = paths.filter((path) => manifestNameOf(path, operation.inputs.dataDir) !== undefined);
     const hasKeys = paths.includes(encryptionFileOf(operation.cluster.config)) && operation.kind === "controller";
     throw hostRefusal(operation, {
         stage: stageName,
         what: "`files` would overwrite files that pulumi-mke did not create",
         evidence: formatList(paths),
+        // Another controller's update may replace this host's copy of a manifest.
+        isFinal: manifests.length < paths.length,
         advice: [
             "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
             // k0s would delete the objects of a removed manifest, and a key file may be the only copy.
-            hasManifest || (hasKeys && operation.hostFacts.data.etcdDatabase)
+            manifests.length > 0 || (hasKeys && operation.hostFacts.data.etcdDatabase)
                 ? undefined
                 : "Or remove each file from the host, or use another path in `files`.",
         ],

@@ -3,7 +3,6 @@ import type { FileFacts } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
 import { formatList } from "../../basics/text";
 import type { Checksums } from "../../decide/manifests/stack-facts";
-import { isImageBundle } from "../../model/machine/image-bundles";
 import { manifestNameOf } from "../../model/machine/manifest-files";
 import { desiredSha256 } from "../../model/options/files";
 import { readCopyRecord } from "../manifests/read-manifests";
@@ -39,7 +38,7 @@ function permissionFor(
     const inheritedSum = name === undefined ? undefined : copyRecord[name];
     if (inheritedSum === undefined && isManagedFile(operation, path)) return "write";
     const knownSums = [inheritedSum, desiredSha256(previousFiles?.[path])];
-    return knownSums.includes(sha256) && !isImageBundle(path, inputs) ? "copy-first" : "none";
+    return knownSums.includes(sha256) ? "copy-first" : "none";
 }
 
 export async function keepCopies(

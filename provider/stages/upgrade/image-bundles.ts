@@ -1,5 +1,5 @@
 /** An image bundle is an archive of container images on the host, which k0s imports into containerd. */
-import { type Deadline, waitFor } from "../../basics/deadline";
+import { Deadline, waitFor } from "../../basics/deadline";
 import { settleAll } from "../../basics/settle-all";
 import { formatCount, formatList } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
@@ -13,6 +13,9 @@ import {
     nextBundlePath,
     retiredBundlePath,
 } from "../../model/machine/image-bundles";
+import { desiredSha256 } from "../../model/options/files";
+import { isManagedFile } from "../files/copy-files";
+import { findWritePermissions } from "../files/replaceable-files";
 import {
     bundlesInUse,
     findObsoleteFiles,
@@ -60,16 +63,36 @@ export function buildBundleUploadContext(machine: HostContext): InstallContext |
 export const copyBundlesEarly = action(async (receiver: InstallContext) => {
     const { inputs, hostFacts } = receiver;
     const files: Record<string, HostFile> = {};
+    const awaitingTakeover = await findBundlesToTakeOver(receiver);
     for (const [path, file] of Object.entries(inputs.files)) {
         const replacesBundleInUse =
             isUnchangedSinceWritten(receiver, path) &&
             hostFacts.files?.[path]?.sum !== (await sha256OfInput(path, file)) &&
             (await bundlesInUse(receiver, [path], commandDeadline())).length > 0;
-        files[replacesBundleInUse ? nextBundlePath(path) : path] = file;
+        files[replacesBundleInUse || awaitingTakeover.includes(path) ? nextBundlePath(path) : path] = file;
     }
     await writeManagedFiles({ ...receiver, inputs: { ...inputs, files } });
     return Object.keys(files);
 }, writeManagedFiles.titles);
+
+/**
+ * The bundles of others that the node's own update will replace. If the node's previous `files` are unknown, that update
+ * also decides whether it may.
+ */
+async function findBundlesToTakeOver(receiver: InstallContext): Promise<string[]> {
+    const { inputs, target, previousFiles } = receiver;
+    const deadline = Deadline.afterSeconds(inputs.timeouts.files, "timeouts.files");
+    const paths = Object.keys(inputs.files).filter((path) => !isManagedFile(receiver, path));
+    const existing = await target.assets.statFiles(paths, deadline);
+    const permissions = await findWritePermissions(receiver, existing, deadline);
+    const mayReplace = (index: number): boolean => previousFiles === undefined || permissions[index] === "copy-first";
+    return existing
+        .filter(
+            ({ path, sha256 }, index) =>
+                sha256 !== undefined && sha256 !== desiredSha256(inputs.files[path]) && mayReplace(index),
+        )
+        .map(({ path }) => path);
+}
 
 /**
  * Moves the old bundles to where k0s does not import them, because the kubelet starts only after every import. Call
