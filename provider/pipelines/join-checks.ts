@@ -15,7 +15,13 @@ import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { type PreflightTarget, preflight, joinVersionOf } from "../stages/checks/preflight";
 import { checkJoinerSettings } from "../stages/checks/setting-effects";
-import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/checks/verify-source";
+import {
+    checkDefaultSource,
+    checkSourceArchitecture,
+    usesUntestedSource,
+    testBinaryTransfer,
+    verifySource,
+} from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
@@ -89,12 +95,13 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         requiredInputs: ["files"],
         steps: (host: PreflightTarget) => step(checkDropIns, dropInsOfInstall(host, joinVersionOf(host))),
     },
+    { name: "the architecture of k0s", requiredAccess: "host", steps: () => checkSourceArchitecture },
     {
         name: "the k0s source",
         requiredAccess: "cluster",
         requiredInputs: ["registry"],
         dependsOnInfrastructure: true,
-        steps: () => verifySource,
+        steps: () => [checkDefaultSource, verifySource],
     },
     { name: "MkeConfig", requiredAccess: "cluster", requiredInputs: ["mke"], steps: () => dryRunMkeRegistration },
     {

@@ -1,5 +1,6 @@
 import { createReadStream } from "node:fs";
 import { access, constants, readFile, stat } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
 import type { HostFile } from "../../model/inputs";
 
 export async function requireReadable(path: string): Promise<void> {
@@ -12,6 +13,20 @@ export async function requireReadable(path: string): Promise<void> {
  */
 export async function readHostFileText({ content = "", source }: HostFile): Promise<string> {
     return source === undefined ? content : readFile(source, "utf8");
+}
+
+/** GOARCH by the `e_machine` field of an ELF header. */
+const ELF_MACHINES: Readonly<Record<number, string>> = { 0x28: "arm", 0x3e: "amd64", 0xb7: "arm64", 0xf3: "riscv64" };
+
+/** The architecture of a Linux binary. Undefined for any other file, or if it cannot be read, which its upload reports. */
+export function readArchitecture(path: string): Promise<string | undefined> {
+    return buffer(createReadStream(path, { end: 19 })).then(
+        (head) =>
+            head.length === 20 && head.toString("latin1", 0, 4) === "\x7fELF"
+                ? ELF_MACHINES[head.readUInt16LE(18)]
+                : undefined,
+        () => undefined,
+    );
 }
 
 export async function fileContains(path: string, text: string): Promise<boolean> {

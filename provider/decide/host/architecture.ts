@@ -7,12 +7,10 @@ import { type Refusal, refuse } from "../plans/refusal";
 /** Architectures (GOARCH) without an Envoy image, according to k0s's documentation of node-local load balancing. */
 const ARCHS_WITHOUT_ENVOY = ["arm", "riscv64"];
 
-type BinarySourceHost = Pick<HostFacts, "address" | "arch">;
-
-/** Refuses to copy the k0s binary from `source` to a host of a different architecture. */
-export function refuseOtherArchitecture({ arch }: HostFacts, source: BinarySourceHost): Refusal | undefined {
-    if (arch === source.arch) return undefined;
-    const what = `architecture mismatch: the host is ${arch}, but the k0s binary on ${source.address} is for ${source.arch}`;
+/** Refuses a k0s binary that was built for another architecture (`arch`) than the host's. `source` names the binary. */
+export function refuseOtherArchitecture(host: HostFacts, arch: string, source: string): Refusal | undefined {
+    if (host.arch === arch) return undefined;
+    const what = `architecture mismatch: the host is ${host.arch}, but ${source} is for ${arch}`;
     return { ...refuse(what, []), advice: "Set `k0s.downloadUrl` or `k0s.localPath` for this architecture." };
 }
 

@@ -22,7 +22,7 @@ import { mayBeSameHost } from "../identity/identity";
 export interface FutureNode {
     readonly host: HostFacts;
     readonly inputs: NodeInputs;
-    /** The node specifies no source for k0s, so it copies the binary from the first controller. */
+    /** The first controller's binary is the node's only known source for k0s. */
     readonly copiesBinary?: boolean;
 }
 
@@ -122,7 +122,7 @@ function refuseIncompatibleBinary(
     const problems = versionSkewProblems({ kind: nodeKindOf(inputs.role), version }, clusterVersion);
     if (problems.length > 0) return { ...refuse(problems.join("; "), []), advice: "Correct `k0s.version`." };
     return copiesBinary === true && host.binary?.version !== version
-        ? refuseOtherArchitecture(host, firstController)
+        ? refuseOtherArchitecture(host, firstController.arch, `the k0s binary on ${firstController.address}`)
         : undefined;
 }
 

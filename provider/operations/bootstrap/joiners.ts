@@ -60,9 +60,7 @@ async function probeJoiner(inputs: NodeInputs, version: string): Promise<Joiner 
     }
     // A host is "unclaimed" if it has no k0s service or data, and neither pulumi-mke nor k0sctl is using it.
     if (!isUnclaimed(hostContext.hostFacts)) return undefined;
-    // A node whose inputs give no source for the k0s binary copies the binary from the first controller.
-    const copiesBinary = !hasExplicitSource(hostContext.inputs);
-    return { ...hostContext, host: hostContext.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] };
+    return { ...hostContext, host: hostContext.hostFacts, probeInterval: [probeStartedAt, Date.now()] };
 }
 
 /**
@@ -98,9 +96,14 @@ export async function refuseUnsuitableJoiners(
     const portRefusals = hasHook({ inputs }, "beforeAdd")
         ? []
         : await checkJoinerPorts({ target, inputs, peerAddress }, joiners);
+    // Another architecture needs the official release. If the first controller does not use it, it may be out of reach.
+    const nodes = joiners.map((joiner) => ({
+        ...joiner,
+        copiesBinary: hasExplicitSource(inputs) && !hasExplicitSource(joiner.inputs),
+    }));
     return refuseFutureJoins([
         ...preflightRefusals.flat(),
-        ...predictJoinRefusals({ host, inputs }, joiners, version),
+        ...predictJoinRefusals({ host, inputs }, nodes, version),
         ...portRefusals,
     ]);
 }

@@ -5,16 +5,29 @@
 import { nothingChangedNote } from "../../basics/errors";
 import { findK0sLayer } from "../../adapters/registry/k0s-artifact";
 import { formatHostPort } from "../../model/addresses";
-import { type Deadline, waitFor } from "../../basics/deadline";
+import { formatMessage } from "../../basics/message";
+import { readArchitecture } from "../../adapters/local/check-file";
+import { parseProxySettings } from "../../model/options/proxy";
+import { RELEASES_URL } from "../../model/versions/release";
+import { Deadline, waitFor } from "../../basics/deadline";
 import { hostOf } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
-import { hasExplicitSource, transferJoinBinary, versionMismatchError, isHelperCompatible } from "../files/stage-binary";
+import { DOWNLOAD_ADVICE } from "../files/release-binary";
+import {
+    hasExplicitSource,
+    helperBinary,
+    needsOtherBuild,
+    requireArchitecture,
+    transferJoinBinary,
+    versionMismatchError,
+    isHelperCompatible,
+} from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
 import { findJoinBinary, checkFlags } from "./check-flags";
-import { joinVersionOf } from "./preflight";
+import { joinVersionOf, type PreflightTarget } from "./preflight";
 
 const STAGE = "verifying the registry";
 /** Milliseconds: long enough for a registry to restart, but short enough to report a missing one quickly. */
@@ -22,6 +35,7 @@ const REGISTRY_TIMEOUT = 20_000;
 const PORT_PROBE_TIMEOUT = 5_000;
 const HTTPS_PORT = 443;
 const HTTP_PORT = 80;
+const RELEASE_FILE_NAME = /\/k0s-v[^/?]+-(amd64|arm64|arm|riscv64)(?:\?|$)/;
 
 /** True if k0s will be downloaded, because the host does not have the wanted version yet. */
 function needsDownload(operation: HostOperation): boolean {
@@ -29,9 +43,38 @@ function needsDownload(operation: HostOperation): boolean {
     return (ociArtifact ?? downloadUrl) !== undefined && lacksBinary(operation);
 }
 
-function lacksBinary(operation: HostOperation): boolean {
+/** The wanted version is empty in a preview that does not know the cluster. Any version may then be right. */
+function lacksBinary(operation: PreflightTarget): boolean {
     const { binary } = operation.hostFacts;
-    return binary?.path !== operation.inputs.k0s.installPath || binary.version !== joinVersionOf(operation);
+    return (
+        binary?.path !== operation.inputs.k0s.installPath || ![binary.version, ""].includes(joinVersionOf(operation))
+    );
+}
+
+/** Refuses a local file, or a URL with the file name of a k0s release, that is for another architecture than the host. */
+export async function checkSourceArchitecture(operation: PreflightTarget): Promise<void> {
+    if (!lacksBinary(operation)) return;
+    const { localPath, downloadUrl = "" } = operation.inputs.k0s;
+    const arch = localPath === undefined ? RELEASE_FILE_NAME.exec(downloadUrl)?.[1] : await readArchitecture(localPath);
+    if (arch !== undefined)
+        requireArchitecture(operation, arch, localPath === undefined ? "`k0s.downloadUrl`" : "`k0s.localPath`");
+}
+
+/**
+ * Checks the source of a host that specifies none, and cannot run the helper's binary. A preview only warns if the host
+ * cannot connect to the release's server, because the host may have a proxy of its own.
+ */
+export async function checkDefaultSource(operation: HostOperation): Promise<void> {
+    const { inputs, hostFacts, target, log, isDryRun } = operation;
+    if (hasExplicitSource(inputs) || !lacksBinary(operation)) return;
+    const { arch, host } = helperBinary(operation);
+    if (!needsOtherBuild(operation)) return requireArchitecture(operation, arch, `the k0s binary on ${host.address}`);
+    if (isDryRun !== true || parseProxySettings(inputs.environment) !== undefined) return;
+    const server = hostOf(RELEASES_URL);
+    const state = await target.probePort(server, HTTPS_PORT, Deadline.after(PORT_PROBE_TIMEOUT));
+    if (state === "open") return;
+    const what = `the host must download k0s for ${hostFacts.arch}, but its connection to ${server} is ${state}`;
+    log.warn(formatMessage({ what, advice: DOWNLOAD_ADVICE }));
 }
 
 /**

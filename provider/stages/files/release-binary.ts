@@ -5,7 +5,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { parseProxySettings } from "../../model/options/proxy";
 import { RELEASES_URL, releaseUrls } from "../../model/versions/release";
 
-const DOWNLOAD_ADVICE =
+export const DOWNLOAD_ADVICE =
     "Check that `k0s.version` is a k0s release and that the host can reach github.com, if necessary through `HTTPS_PROXY` " +
     "in `environment`.\nOr specify `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact`.";
 

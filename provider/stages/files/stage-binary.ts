@@ -9,7 +9,7 @@ import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
 import { parseProxySettings } from "../../model/options/proxy";
-import type { HostOperation, HostContext } from "../operation";
+import { hasMke, type HostOperation, type HostContext } from "../operation";
 import { openRegistry, type RegistryContext } from "../mke/registry-access";
 import { loggedStage, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
@@ -51,18 +51,19 @@ export const installJoinBinary = loggedStage(
 );
 
 /**
- * Writes the binary for a join. If the `upgrade` input is set and the helper has another version or architecture, the
- * default source is the official k0s release.
+ * Writes the binary for a join. The default source is the official k0s release if the helper has another architecture,
+ * or if it has another version and the `upgrade` input is set.
  */
 export function transferJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
     const { inputs } = operation;
     return transferBinary(operation, path, deadline, () => {
-        if (isHelperCompatible(operation) || inputs.upgrade === undefined)
+        const isUpgrade = inputs.upgrade !== undefined && !isHelperCompatible(operation);
+        if (!isUpgrade && !needsOtherBuild(operation))
             return copyBinaryFrom(helperBinary(operation), operation, path, deadline);
         return downloadRelease(operation, joinVersionOf(operation), path, deadline).catch((error: unknown) => {
             // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
             // the controllers. The usual advice, to specify a source, would not help.
-            if (!isFailure(error, "command-failed") || inputs.k0s.version !== undefined) throw error;
+            if (!isFailure(error, "command-failed") || !isUpgrade || inputs.k0s.version !== undefined) throw error;
             throw new CommandError({ ...error.details, advice: UPGRADE_CONTROLLERS_FIRST });
         });
     });
@@ -195,23 +196,35 @@ export function isHelperCompatible(operation: HostOperation): boolean {
     return version === joinVersionOf(operation) && arch === operation.hostFacts.arch;
 }
 
+/** True if the official release stands in for the helper's binary of another architecture. MKE supplies its own k0s. */
+export function needsOtherBuild(operation: HostOperation): boolean {
+    return helperBinary(operation).arch !== operation.hostFacts.arch && !hasMke(operation);
+}
+
 export async function copyBinaryFrom(
     source: BinarySource,
     receiver: BinaryTarget,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
-    const { target, hostFacts } = receiver;
-    const { arch } = source;
     const { address } = source.host;
-    const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
-    if (refusal !== undefined)
-        throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
+    requireArchitecture(receiver, source.arch, `the k0s binary on ${address}`);
     const sourcePath = await source.pathOf(deadline);
     await copyFromHelper(source.host, sourcePath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         upload(receiver, path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;
+}
+
+/** `source` names a binary for `arch`. */
+export function requireArchitecture(
+    { target, hostFacts }: Pick<HostContext, "target" | "hostFacts">,
+    arch: string,
+    source: string,
+): void {
+    const refusal = refuseOtherArchitecture(hostFacts, arch, source);
+    if (refusal !== undefined)
+        throw new RefusedError({ ...refusal, stage: STAGE, host: target.address, isFinal: true });
 }
 
 export function versionMismatchError(

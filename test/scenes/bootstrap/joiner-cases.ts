@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { readNodeLocalBalancer } from "../../../provider/adapters/k0s/network";
+import { K0S_VERSION } from "../../world/sim";
+import { upgradeTo } from "../../world/support/upgrade";
 import { type BootstrapCase, ONE, TWO } from "./case";
 
 export const JOINER_CASES: readonly BootstrapCase[] = [
@@ -18,16 +20,18 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
         async play(site) {
             const { sim } = site;
             sim.addHost("c7", { address: "10.91.0.17", hostName: "C2" });
-            sim.addHost("c8", { address: "10.91.0.18", clockSkew: 3600, arch: "arm64" });
-            sim.addHost("w3", { address: "10.91.0.23", machineId: sim.getHost("w1").machineId });
+            sim.addHost("c8", { address: "10.91.0.18", clockSkew: 3600 });
+            sim.addHost("w3", { address: "10.91.0.23", machineId: sim.getHost("w1").machineId, arch: "arm64" });
             sim.addHost("w4", { address: "10.91.0.24", hostName: "w1", cgroup: 1 });
             sim.addHost("c9", { address: "10.91.0.19" }).addFirewallRule({ port: 2380 });
             sim.getHost("w2").files.write("/var/lib/k0s/thesis.txt", "draft");
-            const error = await site.tryUp([...TWO, "c7", "c8", "c9"], { workers: ["w1", "w2", "w3", "w4"] });
+            const { k0s } = upgradeTo(sim, K0S_VERSION);
+            const options = { workers: ["w1", "w2", "w3", "w4"], k0s, pool: { k0s: { version: K0S_VERSION } } };
+            const error = await site.tryUp([...TWO, "c7", "c8", "c9"], options);
             for (const expected of [
                 /0\.17: its name would be taken: Node c2/,
                 /0\.18: its clock is 3\d\d\d s ahead/,
-                /0\.18: architecture mismatch/,
+                /0\.23: architecture mismatch/,
                 /0\.19: 10\.91\.0\.11 → 10\.91\.0\.19:2380 is blocked/,
                 /0\.22: .*thesis\.txt/,
                 /0\.23: .*same machine ID as 10\.91\.0\.21/,

@@ -7,7 +7,7 @@ import { CommandError, LocalFileError, RefusedError } from "../../../provider/ba
 import type { K0sSource } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
-import { blankHost } from "../../decide/build";
+import { blankHost, cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
 import {
@@ -104,8 +104,8 @@ describe("staging k0s", () => {
         assert.equal(copy.operation.progress.installedBinary, true);
     });
 
-    it("refuses to copy a binary of another architecture", async () => {
-        const arm = world({}, { hostFacts: blankHost("c3", { arch: "arm64" }) });
+    it("refuses to copy MKE's binary to another architecture, and downloads no release in its place", async () => {
+        const arm = world({}, { hostFacts: blankHost("c3", { arch: "arm64" }), cluster: cluster({ mke: true }) });
         await assert.rejects(stage(arm), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /the host is arm64, but the k0s binary on 10\.0\.0\.1 is for amd64/);

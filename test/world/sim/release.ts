@@ -8,8 +8,8 @@ import type { Simulation } from "./simulation";
 export const DOCUMENTED_VERSION = "v1.37.4+k0s.0";
 
 /** Serves the release's binary and checksum file from memory, at their real URLs. */
-export function publishRelease({ world }: Simulation, version: string): void {
-    const { asset, binary, checksums } = releaseUrls(version, "amd64");
+export function publishRelease({ world }: Simulation, version: string, arch = "amd64"): void {
+    const { asset, binary, checksums } = releaseUrls(version, arch);
     const content = fakeK0sBinary(version);
     world.downloads.set(binary, content);
     world.downloads.set(checksums, Buffer.from(`${sha256Hex(content)} *${asset}\n`));
