@@ -4,14 +4,14 @@ import { type Figure, maximum, median, minimum, ratio, withoutGoal } from "./fig
 /** The default cluster is air-gapped: its images arrive in a bundle. The preloaded cluster already has them. */
 export type ClusterKind = "minimal" | "default" | "preloaded";
 
-/** The highest acceptable multiples of a baseline's times. */
+/** The highest acceptable multiples of a baseline's times. Those of the upgrade assume a patch release. */
 type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
 
 export const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
     minimal: { bootstrap: 1.2, upgrade: 1.2, longestGap: 1 },
     // k0s imports the bundle again at each restart, and k0sctl does not wait for that.
-    default: { bootstrap: 1.2, upgrade: 1.5, longestGap: 1 },
-    preloaded: { bootstrap: 1.2, upgrade: 1.2, longestGap: 1 },
+    default: { bootstrap: 1.2, upgrade: 1.3, longestGap: 1 },
+    preloaded: { bootstrap: 1, upgrade: 1, longestGap: 1 },
 };
 export const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
 const FLOOR_GOAL = { maxRatio: 1.15, baselineName: "k0s and the pods", unit: "s" };
@@ -26,10 +26,15 @@ export interface RunResult {
     /** The number of API writes and of client pods' requests during the upgrade. */
     readonly requests: number;
     readonly failedRequests: number;
+    readonly evictions: number;
+    /** The upgrade keeps the minor version, so it needs no drain. */
+    readonly isPatch: boolean;
 }
 
 export interface BaselineResults {
     readonly installer: { readonly name: string };
+    /** The nodes that the baseline drains in any upgrade. */
+    readonly drains: string;
     readonly goals: Goals;
     readonly runs: readonly RunResult[];
 }
@@ -64,10 +69,26 @@ export function lifecycleFigures(
             goal: "0",
             isMet: runs.every(({ failedRequests }) => failedRequests === 0),
         },
+        evictionFigure(title, runs, baseline),
     ];
 }
 
+function evictionFigure(title: string, runs: readonly RunResult[], baseline: BaselineResults | undefined): Figure {
+    const peer =
+        baseline && `${baseline.installer.name}, which drains ${baseline.drains}: ${sum(baseline.runs, "evictions")}`;
+    return {
+        name: `${title}: evictions in all upgrades`,
+        measured: String(sum(runs, "evictions")),
+        baseline: peer ?? "",
+        goal: "0 for a patch release",
+        isMet: runs.every(({ isPatch, evictions }) => !isPatch || evictions === 0),
+    };
+}
+
 function describeFailures(runs: readonly RunResult[]): string {
-    const sum = (field: keyof RunResult) => runs.reduce((total, run) => total + run[field], 0);
-    return `${sum("failedRequests")} of ${sum("requests")}`;
+    return `${sum(runs, "failedRequests")} of ${sum(runs, "requests")}`;
+}
+
+function sum(runs: readonly RunResult[], field: "evictions" | "requests" | "failedRequests"): number {
+    return runs.reduce((total, run) => total + run[field], 0);
 }

@@ -4,6 +4,7 @@
  */
 import { loadavg } from "node:os";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
+import { haveSameMinor } from "../../../provider/model/versions/undrained-upgrade";
 import { Clients } from "../lab/client";
 import { ClientLogs } from "../lab/client-logs";
 import type { Release } from "../lab/default-cluster";
@@ -32,7 +33,7 @@ import {
     type RunResult,
     SCRIPT_GOALS,
 } from "./lifecycle-figures";
-import { floorTable, upgradeFloor } from "./upgrade-floor";
+import { countEvictions, floorTable, upgradeFloor } from "./upgrade-floor";
 import { recordUpgrade } from "./upgrade-recorder";
 
 interface Baseline extends BaselineResults {
@@ -87,9 +88,14 @@ export async function benchLifecycle(kind: ClusterKind, runs: number, upgrades?:
 /** Without k0sctl, the baseline is a script, which can install only the minimal cluster. */
 function baselineFor(kind: ClusterKind, cluster: BenchCluster, k0sctl: string | undefined): Baseline | undefined {
     if (k0sctl !== undefined)
-        return { installer: k0sctlInstaller(cluster, k0sctl), goals: K0SCTL_GOALS[kind], runs: [] };
+        return {
+            installer: k0sctlInstaller(cluster, k0sctl),
+            drains: "its workers",
+            goals: K0SCTL_GOALS[kind],
+            runs: [],
+        };
     return kind === "minimal"
-        ? { installer: scriptInstaller(cluster.layout), goals: SCRIPT_GOALS, runs: [] }
+        ? { installer: scriptInstaller(cluster.layout), drains: "every node", goals: SCRIPT_GOALS, runs: [] }
         : undefined;
 }
 
@@ -103,9 +109,10 @@ async function bootstrapAndUpgrade(
     const bootstrap = await secondsOf(() => installer.bootstrap(from).then(() => waitUntilAllReady(cluster, from.k0s)));
     if (cluster.servesClients) await Clients.start(c1, cluster.layout.workers);
     const results: RunResult[] = [];
-    for (const to of targets) {
+    for (const [index, to] of targets.entries()) {
+        const isPatch = haveSameMinor((targets[index - 1] ?? from).k0s.version, to.k0s.version);
         await cluster.prepareUpgrade?.(to.k0s);
-        results.push({ bootstrap, ...(await measureUpgrade(installer, cluster, to)) });
+        results.push({ bootstrap, isPatch, ...(await measureUpgrade(installer, cluster, to)) });
         console.error(`${installer.name}: ${JSON.stringify(results.at(-1))}`);
     }
     return results;
@@ -116,7 +123,7 @@ async function measureUpgrade(
     installer: Installer,
     cluster: BenchCluster,
     to: Release,
-): Promise<Omit<RunResult, "bootstrap">> {
+): Promise<Omit<RunResult, "bootstrap" | "isPatch">> {
     const { controllers, workers } = cluster.layout;
     const upgrade = () => installer.upgrade(to).then(() => waitUntilAllReady(cluster, to.k0s));
     const clients = new ClientLogs(cluster.servesClients ? workers : []);
@@ -139,5 +146,6 @@ async function measureUpgrade(
         longestGap,
         requests: writes + refusedByAll + clientRequests.length,
         failedRequests: refusedByAll + unserved.length,
+        evictions: countEvictions(recording),
     };
 }

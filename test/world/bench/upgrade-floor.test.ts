@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { upgradeFloor } from "./upgrade-floor";
+import { countEvictions, upgradeFloor } from "./upgrade-floor";
 import type { HostRecording, WatchedObject, WatchEvent } from "./upgrade-recording";
 
 const READY = { type: "Ready", status: "True" };
@@ -13,6 +13,7 @@ const CONDITIONS = {
     notReady: [{ type: "Ready", status: "False" }],
     ready: [READY],
     evicted: [READY, { type: "DisruptionTarget", status: "True", reason: "EvictionByEvictionAPI" }],
+    tainted: [{ type: "DisruptionTarget", status: "True", reason: "DeletionByTaintManager" }],
     deleted: [],
 };
 
@@ -82,7 +83,23 @@ function floorWithRestart(...events: readonly WatchEvent[][]) {
     return floorOf([restartedHost("w1", 100)], leaseRenewals("w1", 95, 110, 120), ...events);
 }
 
+describe("countEvictions", () => {
+    it("counts each pod once that a drain or a taint has evicted, and no pod that a rollout has replaced", () => {
+        const events = [
+            pod("web-1", "w1", [10, "ready"], [50, "evicted"], [51, "evicted"], [53, "deleted"]),
+            pod("web-2", "w1", [10, "ready"], [400, "tainted"]),
+            pod("proxy-1", "w1", [10, "ready"], [60, "deleted"]),
+        ].flat();
+        assert.equal(countEvictions({ start: 0, end: 500_000, hosts: [], events }), 2);
+    });
+});
+
 describe("upgradeFloor", () => {
+    it("counts only the restart of a node whose pods keep running", () => {
+        const { total, nodes } = floorWithRestart(pod("web-1", "w1", [10, "ready"], [112, "ready"]));
+        assert.deepEqual([total, nodes], [9, [{ name: "w1", drain: 0, restart: 9, recovery: 0 }]]);
+    });
+
     it("counts the stop, and the start until the new kubelet's first Lease renewal", () => {
         assert.deepEqual(floorWithRestart(leaseRenewals("w2", 105)), {
             total: 9,

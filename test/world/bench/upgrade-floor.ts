@@ -20,7 +20,7 @@ export interface UpgradeFloor {
 
 interface NodeFloor {
     readonly name: string;
-    /** The time during which an evicted pod was terminating, or its replacement was not yet Ready. */
+    /** The time during which an evicted pod was terminating, or its replacement was not yet Ready. 0 without a drain. */
     readonly drain: number;
     /** The time that k0s took to stop, and to start until it served its status and its kubelet renewed the Lease. */
     readonly restart: number;
@@ -38,6 +38,7 @@ type ObjectHistory = readonly [WatchEvent, ...WatchEvent[]];
 const FIRST_STATUS_MS = 10_000;
 /** A running k0s starts an import this long after its image directory last changed. */
 const IMPORT_DELAY_SECONDS = 10;
+const EVICTION_REASONS = ["EvictionByEvictionAPI", "DeletionByTaintManager"];
 
 export function upgradeFloor({ hosts, events }: UpgradeRecording): UpgradeFloor {
     const histories = groupByObject(events);
@@ -66,6 +67,11 @@ export function upgradeFloor({ hosts, events }: UpgradeRecording): UpgradeFloor 
             recovery: coveredSeconds(recovery),
         })),
     };
+}
+
+/** Counts the pods that a drain has evicted, or that Kubernetes has deleted because their Node was down or tainted. */
+export function countEvictions({ events }: UpgradeRecording): number {
+    return new Set(events.filter(({ object }) => isEvicted(object)).map(({ object }) => object.metadata.uid)).size;
 }
 
 export function floorTable({ total, imageImport, nodes }: UpgradeFloor): string {
@@ -196,7 +202,7 @@ function isReady({ status }: WatchedObject): boolean {
 }
 
 function isEvicted({ status }: WatchedObject): boolean {
-    return status?.conditions?.some(({ reason }) => reason === "EvictionByEvictionAPI") === true;
+    return status?.conditions?.some(({ reason = "" }) => EVICTION_REASONS.includes(reason)) === true;
 }
 
 /** Returns the length of the union of the intervals. */
