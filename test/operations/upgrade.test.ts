@@ -49,7 +49,7 @@ describe("upgrading a node", function () {
 
     it("runs the steps that inspect lists, and a worker that joins meanwhile gets the patch release", async () => {
         world = await TestCluster.start(["c2", "c3"]);
-        const target = upgradeTo(world.sim, NEXT_PATCH);
+        const target = { ...upgradeTo(world.sim, NEXT_PATCH), drain: { enabled: true } };
         const { id, outs } = await world.create("c1", target);
         assert.deepEqual(outs["drift"], PENDING);
         const inputs = inputsFromOutputs(outs);

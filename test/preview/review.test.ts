@@ -109,7 +109,14 @@ describe("the offline preview", () => {
         [{ timeouts: { lock: 5 } }, "only stored; the node is not changed"],
         [{ labels: { zone: "a" } }, "the Node is patched; k0s keeps running"],
         [{ installFlags: ["--debug"] }, "k0s restarts without a drain, unless it already has these settings"],
-        [{ k0s: NEXT, upgrade: "in-place" }, "drained and upgraded from v1.36.3+k0s.2 to v1.36.4+k0s.0"],
+        [
+            { k0s: NEXT, upgrade: "in-place" },
+            "restarted without a drain and upgraded from v1.36.3+k0s.2 to v1.36.4+k0s.0 (drained only if containerd's minor version changes or is unknown)",
+        ],
+        [
+            { k0s: NEXT, upgrade: "in-place", drain: { enabled: true } },
+            "drained and upgraded from v1.36.3+k0s.2 to v1.36.4+k0s.0",
+        ],
         [
             { k0s: NEXT, upgrade: "in-place", drain: { enabled: false } },
             "restarted without a drain and upgraded from v1.36.3+k0s.2 to v1.36.4+k0s.0",

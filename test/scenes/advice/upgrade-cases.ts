@@ -132,7 +132,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
         async play(operator, sim) {
             const workers = ["w1", "w2"];
             for (const name of workers) sim.addPod(name, { name, blocked: true });
-            await requestUpgrade(operator, NEXT_PATCH, { drain: { timeout: 10 } });
+            await requestUpgrade(operator, NEXT_PATCH, { drain: { enabled: true, timeout: 10 } });
             await operator.expectRefusal();
             assert.deepEqual(restarted(operator), ["c1"]);
             assert.ok(sim.cluster.store.list(RESOURCES.nodes).every(({ spec }) => spec?.["unschedulable"] !== true));

@@ -79,7 +79,7 @@ describeScenes("a preview with unknown inputs", __filename, [
         async play(scene) {
             assert.deepEqual(await announced(scene, {}, { w1: ["files"] }, /containerd restarts/), ["w1"]);
             const edit = { all: upgradeTo(scene.sim, "v1.36.4+k0s.0") };
-            const unknownInputs = { c1: ["upgrade"], w1: ["upgrade"] };
+            const unknownInputs = { c1: ["upgrade", "drain.enabled"], w1: ["upgrade", "hooks"] };
             assert.deepEqual(await announced(scene, edit, unknownInputs, /drained and upgraded/), ["c1", "w1"]);
         },
     },

@@ -1,4 +1,6 @@
 /** Set-up and invariant checks for tests of in-place k0s upgrades in the simulation. */
+import { isBeforeMinor, minorsBehind } from "../../../provider/model/versions/k0s-version";
+import { NODE_UPGRADING_ANNOTATION } from "../../../provider/model/versions/upgrade";
 import { fakeK0sBinary, RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 
@@ -44,10 +46,15 @@ export function restartViolations(sim: Simulation, name: string, version: string
         const controllerVersions = sim.hosts.filter(memberOn).flatMap((controller) => runningVersion(controller) ?? []);
         const workers = store.list(RESOURCES.nodes).filter(({ metadata }) => metadata.name.startsWith("w"));
         const cordoned = workers.filter(({ spec }) => spec?.["unschedulable"] === true);
+        const upgrading = workers.filter(({ metadata }) => NODE_UPGRADING_ANNOTATION in (metadata.annotations ?? {}));
         const hasPods = store.list(RESOURCES.pods).some(({ spec }) => spec?.["nodeName"] === name);
         if (controllerVersions.some((running) => running !== version)) report("before all controllers were upgraded");
         if (cordoned.length > maxUnavailable) report("with too many workers cordoned");
-        if (hasPods && workers.length > 1) report("without a drain");
+        if (upgrading.length > maxUnavailable) report("with too many workers upgrading");
+        const from = runningVersion(host) ?? "";
+        const needsDrain = isBeforeMinor(from, 35) || minorsBehind(from, version) > 0;
+        if (needsDrain && hasPods && workers.length > 1) report("without a drain");
+        if (!needsDrain && cordoned.some(({ metadata }) => metadata.name === name)) report("after a needless drain");
     } else {
         if (etcd.members.some(({ id }) => id !== member.id && !etcd.isAlive(id)))
             report("while another member was down");
