@@ -307,6 +307,11 @@ export interface OperationRecord {
  */
 export const RECONFIGURE = "reinstall";
 
+/** An upgrade that also changes settings keeps its `kind` in the marker, and gains the fields of a reconfiguration. */
+export function isReconfiguration(record: OperationRecord | undefined): boolean {
+    return record?.kind === RECONFIGURE || (record?.kind === "upgrade" && record.settings !== undefined);
+}
+
 /** What a node ran before its upgrade began. */
 export interface UpgradeOrigin {
     readonly version: string;

@@ -18,7 +18,6 @@ import { recover, REFUSAL } from "../basics/errors";
 import { findFailingProcesses } from "../decide/host/processes";
 import { isNodeWorking } from "../decide/repair/repair-plan";
 import { type UpdateStep, causesDisruption, hasChange } from "../decide/rollout/change-sequence";
-import type { NodeUpdate } from "../decide/tasks/update";
 import { isImageBundle } from "../model/machine/image-bundles";
 import { minorsBehind } from "../model/versions/k0s-version";
 import { isContainerdDropIn } from "../model/versions/upgrade";
@@ -34,13 +33,14 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { captureAppliedSettings, capturePreviousInputs } from "../stages/record-operation";
-import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
+import { compareSettings, dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { requireStartable, versionsBeforeStop } from "../stages/service/require-startable";
 import { saveRestorePoint } from "../stages/service/restore-point";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
 import { retireOldBundles } from "../stages/upgrade/image-bundles";
+import { settingsPlanOf } from "../stages/upgrade/settings";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
 import { withDropInRollback } from "./drop-in-rollback";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
@@ -54,8 +54,9 @@ import {
     removeOldDropIns,
     rollBackUpgrade,
     switchVersion,
+    verifyVersionSwitch,
 } from "./switch-version";
-import { verifyUpgrade } from "./verify-upgrade";
+import { verifyUndrainedUpgrade } from "./verify-upgrade";
 import { returnToService } from "./return-to-service";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
@@ -102,8 +103,12 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
         const trial = { writesDropIns: changes.dropIns, isCheckPostponed: hasChange(sequence, "commands") };
         return [() => saveRestorePoint(operation, changes.previous), step(withDropInRollback, writeFiles, trial)];
     },
-    // Upgrades k0s, or rolls back an unfinished upgrade.
-    version: (_, context) => step(changeVersion, context),
+    // Upgrades k0s, or rolls back an unfinished upgrade. The same restart applies the new settings, which are compared
+    // again because a drain or a hook may have changed the host since the checks.
+    version: (_, context) => [
+        context.changes.settings && context.reconfigure.captureFrom(compareSettings, context.changes.settings),
+        step(changeVersion, context),
+    ],
     // Runs the user's `maintenance.commands`, such as OS patches.
     commands: (operation, context) => [
         step(withDropInRollback, patchHost, { writesDropIns: false }),
@@ -147,8 +152,8 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
 };
 
 /** Checks the new settings again, because an earlier step may have replaced the files or the binary that they need. */
-function recheckSettings({ changes: { settings }, reconfigure }: UpdateContext): Steps<HostOperation> {
-    return settings && reconfigure.captureFrom(dryRunReconfigure, settings);
+function recheckSettings({ changes: { settings }, reconfigure, sequence }: UpdateContext): Steps<HostOperation> {
+    return settings && !hasChange(sequence, "version") && reconfigure.captureFrom(dryRunReconfigure, settings);
 }
 
 /**
@@ -160,14 +165,22 @@ const waitForApiAfterBoot = pipeline(
         kind === "controller" && clusterFacts.members.length <= 2 && waitForK0sAfterRestart,
 );
 
-const changeVersion = pipeline((_: HostOperation, update: NodeUpdate) => {
+const changeVersion = pipeline((operation: HostOperation, update: UpdateContext) => {
     const { upgrade, rollback, changes, repair } = update;
     const isStopped = repair.action === "start";
-    if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, isStopped);
+    const settings = settingsPlanOf(operation, update);
+    // If the host already has the changed settings, only record them.
+    const recordSettings =
+        changes.settings && !settings && (() => captureAppliedSettings(operation, commandDeadline()));
+    if (rollback !== undefined)
+        return [step(rollBackUpgrade, rollback, { changes, settings, isStopped }), recordSettings];
     return (
         upgrade?.restart && [
             step(switchVersion, {
+                change: upgrade,
                 changes,
+                settings,
+                verifyOrFallBack: verifyUndrainedUpgrade(update),
                 isStopped,
                 checksDropIns: !isStopped && minorsBehind(upgrade.from, upgrade.to) === 0,
                 // A stopped k0s may not have imported the images of the system pods that still have the old version.
@@ -176,23 +189,22 @@ const changeVersion = pipeline((_: HostOperation, update: NodeUpdate) => {
                     !isStopped && step(retireOldBundles, changes.previous.files),
                 ],
             }),
-            step(verifyUpgrade, upgrade, update),
+            recordSettings,
         ]
     );
 });
 
 /** Applies the new settings before any repair, because the old settings may be what keeps the service from running. */
 const applySettingsAndRepair = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
-    const { changes, repair, sequence, reconfigure } = context;
+    const { changes, repair, sequence } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
-    // A version switch has started k0s, which leaves nothing to repair. A redirect of the kubelet has stopped k0s again.
+    // A version switch has started k0s with the new settings. A redirect of the kubelet has stopped k0s again.
     const remainingRepair = hasSwitchedVersion ? undefined : repair.action;
     const action = isRedirected ? "start" : remainingRepair;
     const repairSteps = [action && step(repairNode, action), requireProcessesRecovered];
-    const isRestartTriggered = changes.restart && !hasSwitchedVersion;
-    const plan = isRestartTriggered
-        ? { ...(reconfigure.value ?? RESTART_ONLY_PLAN), restart: true }
-        : reconfigure.value;
+    if (hasSwitchedVersion) return repairSteps;
+    const settings = settingsPlanOf(operation, context);
+    const plan = changes.restart ? { ...(settings ?? RESTART_ONLY_PLAN), restart: true } : settings;
     // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.
     if (plan === undefined)
         return [changes.settings && (() => captureAppliedSettings(operation, commandDeadline())), repairSteps];
@@ -220,7 +232,10 @@ const verifyLastChange = pipeline(
             context,
         );
         // An upgrade needs no restart if k0s already runs the new version. Only its verification remains.
-        const versionCheck = upgrade?.restart === false ? step(verifyUpgrade, upgrade, context) : undefined;
+        const versionCheck =
+            upgrade?.restart === false
+                ? (verifyUndrainedUpgrade(context) ?? step(verifyVersionSwitch, upgrade))
+                : undefined;
         // Maintenance commands and reboots do not verify the node themselves.
         if (maintenance !== undefined && maintenance.nextStep !== "nothing")
             return [step(waitForHost, onNewNode), versionCheck ?? waitForNodeAndProcesses];

@@ -13,6 +13,7 @@ import { settleEffects } from "../effects";
 import { withRollbackLock } from "../lock/rollback-lock";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
 import { isOutage } from "../decide/settings/cluster-checks";
+import { commonSettings, isComponentSetting } from "../decide/settings/common-settings";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { adviseOnChanges } from "../decide/settings/write-outage";
@@ -20,9 +21,10 @@ import { isInOutage, newWatch } from "../decide/settings/write-watch";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
 import { acceptDegradedAdvice } from "../model/waivers";
-import { type OperationRecord, RECONFIGURE } from "../model/host";
+import { isReconfiguration, type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import type { RestorePoint } from "../model/settings/restore-point";
+import { minorsBehind } from "../model/versions/k0s-version";
 import { previewsLive, recoveryCommand } from "../model/program/preview-mode";
 import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
@@ -45,6 +47,7 @@ import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
 import { type HostOperation, newProgress, runsWorkloads } from "../stages/operation";
 import { buildOperationRecord, captureAppliedSettings, recordReconfigure } from "../stages/record-operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
+import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
 import {
     requireRestartable,
@@ -53,6 +56,7 @@ import {
 } from "../stages/service/reconfigure-service";
 import { withSufficientQuota } from "../stages/service/restore-point";
 import { commandDeadline } from "../stages/timing";
+import { REMOVALS_STAY, runsNewVersion } from "../stages/upgrade/settings";
 import { runSteps, step } from "./pipeline";
 import {
     ENCRYPTION_STAYS,
@@ -77,16 +81,14 @@ export function changesControllerSettings(
 ): boolean {
     if (kind !== "controller" || plan === undefined) return false;
     return (
-        plan.restart ||
-        plan.dynamicConfig !== undefined ||
-        ownershipMarkerOf(hostFacts)?.operation?.kind === RECONFIGURE
+        plan.restart || plan.dynamicConfig !== undefined || isReconfiguration(ownershipMarkerOf(hostFacts)?.operation)
     );
 }
 
 /** Marks the Nodes for the settings that kubelets load. The last controller of the run restarts the marked controllers. */
 export async function spreadToKubelets(
     operation: HostOperation,
-    { reconfigure: { value: plan } }: UpdateContext,
+    { reconfigure: { value: plan }, upgrade }: UpdateContext,
 ): Promise<void> {
     const { cluster, clusterFacts, nodeName, peers } = operation;
     const isLast = !peers.hasPendingControllers();
@@ -94,7 +96,15 @@ export async function spreadToKubelets(
     // While the last controller restarted, another one led, and published the new settings for it.
     const hasLoaded =
         isLast && plan?.restart === true && plan.dynamicConfig === undefined && clusterFacts.members.length > 1;
-    if (names.length > 0) await markPendingSettings(operation, names, hasLoaded ? [nodeName] : []);
+    const loaded = hasLoaded ? [nodeName] : [];
+    // Only upgraded controllers publish the settings for a new minor version, so its kubelets have started with them.
+    if (upgrade && minorsBehind(upgrade.from, upgrade.to) > 0 && hasPublishedBeforeRestart(plan)) {
+        const upgraded = clusterFacts.nodes.filter(
+            ({ kubeletVersion = upgrade.from }) => minorsBehind(kubeletVersion, upgrade.to) === 0,
+        );
+        loaded.push(nodeName, ...upgraded.map(({ name }) => name));
+    }
+    if (names.length > 0) await markPendingSettings(operation, names, loaded);
     if (!isLast) return;
     // The only controller's kubelet has started with what an abandoned edit had published.
     if (plan?.isLastGood === true && clusterFacts.members.length === 1) {
@@ -122,6 +132,13 @@ export async function spreadToKubelets(
     }
 }
 
+/** False if the kubelets' settings reach the ClusterConfig object only after the restart. */
+function hasPublishedBeforeRestart(plan: ReconfigurePlan | undefined): boolean {
+    if (plan?.dynamicConfig === undefined) return true;
+    const names = namesWithEffect(plan.changes, "workers");
+    return plan.common?.lacksComponentSettings === false && names.every(isComponentSetting);
+}
+
 interface RestartOptions {
     readonly isOutage: boolean;
     readonly awaitsNode: boolean;
@@ -145,7 +162,7 @@ async function restartController(controller: HostOperation, options: RestartOpti
                       () => bestEffort(waitForK0sAfterRestart(operation)),
                   ]
                 : [
-                      step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false }),
+                      step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false }),
                       [waitForProcesses, waitForKubelet, options.awaitsNode && waitForNode],
                   ],
         ],
@@ -218,9 +235,13 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
             `An earlier change of settings left the cluster like this, so nothing was rolled back.\nAnother controller may still have that change: run ${recoveryCommand(operation.inputs)}.\n${waiver}`,
         );
     }
+    const common = runsNewVersion(operation, update) ? reconfigure.value?.common : undefined;
+    if (common?.isDesired === true) return harm.withAddedAdvice(`Nothing was rolled back. ${REMOVALS_STAY}\n${waiver}`);
     const ownInputs = inputsWithSettings(
         operation.inputs,
-        lastGoodSettingsOf(operation.hostFacts, settings),
+        common && !operation.progress.hasRestoredBinary
+            ? common.settings
+            : lastGoodSettingsOf(operation.hostFacts, settings),
         previous.files,
     );
     const reverted: string[] = [];
@@ -239,7 +260,10 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
         reverted.push(operation.nodeName);
         await write(releaseTurn);
         for (const peer of controllers) {
-            const inputs = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
+            const before = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
+            const kept =
+                common && commonSettings(settingsWithVariables(before), [settingsOf(peer.inputs)], peer.inputs);
+            const inputs = kept ? inputsWithSettings(before, kept, {}) : before;
             if (isDeepStrictEqual(settingsOf(inputs), settingsOf(peer.inputs))) continue;
             // The load balancer must not lose its last target, so the first controller must be back in it by now.
             if (isUrgent && reverted.length === operation.clusterFacts.members.length - 1)
@@ -262,6 +286,7 @@ async function revertHarmfulSettings(changed: HostOperation, update: UpdateConte
         .filter(({ isEmpty }) => isEmpty)
         .map(({ release }) => `\nAlso after a revert, ${describeKeptRelease(release)}.`);
     if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(`\n${ENCRYPTION_STAYS}`);
+    if (common !== undefined) kept.push(`\n${REMOVALS_STAY}`);
     return harm.withAddedAdvice(
         `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")}${advice}${watch?.isRestored ? "" : `\n${waiver}`}`,
     );

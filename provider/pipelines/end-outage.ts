@@ -8,6 +8,7 @@ import { isOutOfSpace } from "../basics/etcd-space";
 import type { ClusterConnection } from "../cluster/controller";
 import { adviseOnChanges } from "../decide/settings/write-outage";
 import { newWatch } from "../decide/settings/write-watch";
+import { installedVersion } from "../decide/upgrade/plan-upgrade";
 import { ETCD_QUOTA } from "../model/settings/etcd-quota";
 import type { FinishedChange, RestorePoint } from "../model/settings/restore-point";
 import { judgeWrites, outageError, requireWrites } from "../stages/health/writes";
@@ -93,8 +94,13 @@ async function readUsableRestorePoint(
     host: InstallContext,
     cluster: ClusterConnection | undefined,
 ): Promise<RestorePoint | undefined> {
-    const point = await readRestorePoint(host);
-    if (point?.host !== host.inputs.host || !mayRestart(host)) return undefined;
+    const saved = await readRestorePoint(host);
+    if (saved?.host !== host.inputs.host || !mayRestart(host)) return undefined;
+    const { previous } = saved;
+    const nextVersion = host.hostFacts.nextStart?.version ?? installedVersion(host.hostFacts);
+    const point = previous && previous.version === nextVersion ? { ...saved, settings: previous.settings } : saved;
+    // An upgrade that only removes settings leaves nothing to restore under the new version.
+    if (previous && point.settings?.length === 0 && point.files.length === 0) return undefined;
     // If a controller has joined or left since, writes have worked with the change.
     const { members } = (cluster && (await bestEffort(cluster.etcd.members()))) ?? {};
     return members === undefined || members.length === point.peers.length + 1 ? point : undefined;

@@ -79,7 +79,7 @@ const applyJoinSettings = pipeline(
             // Only an etcd voter gets the safety checks and the rollback.
             restart &&
                 (isVoter(operation)
-                    ? step(restartOrRollBack, plan, { stopped: false, awaitsNode: false })
+                    ? step(restartOrRollBack, plan, { stopped: false })
                     : [requireSameVersion, restartService]),
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),

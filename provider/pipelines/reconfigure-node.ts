@@ -56,8 +56,15 @@ import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { action } from "../stages/stage";
 import { commandDeadline } from "../stages/timing";
-import { pipeline, StepResult, step, concurrently, titlesOf } from "./pipeline";
+import { REMOVALS_STAY, writeCommonObject, writeCommonSettings } from "../stages/upgrade/settings";
+import { pipeline, runSteps, StepResult, step, type Steps, concurrently, titlesOf } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
+
+interface ReconfigureOptions {
+    readonly stopped: boolean;
+    /** Makes the same restart change k0s's version. `ownRestart`, if any, replaces `restartOrRollBack`. */
+    readonly version?: Readonly<Record<"replaceBinary" | "recovery" | "ownRestart", Steps<HostOperation>>>;
+}
 
 /**
  * Writes the new settings, restarts k0s if necessary, and updates the node's entry in MKE's MkeConfig object. The
@@ -65,7 +72,7 @@ import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
  * started instead of restarted.
  */
 export const reconfigureNode = pipeline(
-    (operation: HostOperation, plan: ReconfigurePlan, { stopped }: { readonly stopped: boolean }) => {
+    (operation: HostOperation, plan: ReconfigurePlan, { stopped, version }: ReconfigureOptions) => {
         const restart = plan.restart || stopped;
         const record: OperationRecord = {
             ...buildOperationRecord(operation, RECONFIGURE),
@@ -76,14 +83,23 @@ export const reconfigureNode = pipeline(
         // k0s must not start with an outdated ClusterConfig object. One that is in use is changed only after the restart
         // has succeeded, because the restart's rollback restores only files.
         const wasDynamic = usesDynamicConfig(operation.hostFacts.units.controller?.args ?? []);
-        const writeObject = plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig);
+        const { common, dynamicConfig } = plan;
+        const object = new StepResult(dynamicConfig ?? {});
+        const writeObject = dynamicConfig && step(rewriteDynamicConfig, object);
         return [
             restart && !stopped && waitForMkeDefragmentation,
             step(recordReconfigure, record),
             !wasDynamic && writeObject,
+            version && [
+                // The new version's scheduler, controller manager and kubelet get their settings from the object.
+                common?.object && object.captureFrom(writeCommonObject, common.object, object.value),
+                common && step(writeCommonSettings, common.files),
+                version.replaceBinary,
+            ],
             step(writeSettings, plan),
             restart && [
-                step(restartOrRollBack, plan, { stopped, awaitsNode: true }),
+                version?.ownRestart ||
+                    step(restartOrRollBack, plan, { stopped, recovery: version?.recovery ?? waitForRecovery }),
                 // If the Node was NotReady before, the new settings are not to blame, so this causes no rollback.
                 !wasReady(operation) && waitForNode,
             ],
@@ -127,8 +143,8 @@ export const writeSettings = pipeline(({ log }: HostOperation, plan: Reconfigure
 
 interface RestartOptions {
     readonly stopped: boolean;
-    /** False for an unfinished join, which waits for the node later. */
-    readonly awaitsNode: boolean;
+    /** Waits for the node once k0s responds. Absent for an unfinished join, which waits for the node later. */
+    readonly recovery?: Steps<HostOperation>;
 }
 
 /**
@@ -151,7 +167,7 @@ export const restartOrRollBack = action(
             phase = "confirming";
             await verifyAfterRestart(operation);
             phase = "recovering";
-            if (options.awaitsNode) await waitForRecovery(operation);
+            await runSteps(operation, options.recovery);
         } catch (error) {
             throw await rollBack(operation, plan, error, phase);
         }
@@ -159,7 +175,7 @@ export const restartOrRollBack = action(
     (operation, _, options) =>
         titlesOf(operation, [
             step(restartWithNewSettings, options, () => undefined),
-            [waitForK0sAfterRestart, verifyAfterRestart, options.awaitsNode && waitForRecovery],
+            [waitForK0sAfterRestart, verifyAfterRestart, options.recovery],
         ]),
 );
 
@@ -205,7 +221,8 @@ async function rollBack(
         return explain(cause);
     try {
         const outcome = await restoreSettings(operation, plan, phase);
-        return explain(cause.withAddedAdvice(outcome + (await adviseOnNewKeys(operation, watch?.point.keyChange))));
+        const advice = outcome + (await adviseOnNewKeys(operation, watch?.point.keyChange));
+        return explain(cause.withAddedAdvice(plan.keepsRemovals ? `${advice} ${REMOVALS_STAY}` : advice));
     } catch (error) {
         operation.log.warn(
             formatMessage({ what: "the old settings could not be restored", evidence: messageOf(error) }),

@@ -18,18 +18,25 @@ import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
 import { reinstateOldBundles, waitForPendingImports, wasRetired } from "../stages/upgrade/image-bundles";
 import { verifyVersion } from "../stages/upgrade/progress";
+import { capturePreviousInputs } from "../stages/record-operation";
+import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { saveRestorePoint } from "../stages/service/restore-point";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { withDropInRollback } from "./drop-in-rollback";
 import { pipeline, step, type Steps } from "./pipeline";
-import { RESTART_ONLY_PLAN } from "./reconfigure-node";
+import { reconfigureNode, RESTART_ONLY_PLAN } from "./reconfigure-node";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 import { syncManifests } from "../stages/manifests/sync-manifests";
 
 type FileChanges = Pick<Changes, "files" | "dropIns" | "previous">;
 
 interface VersionSwitch {
+    readonly change: VersionChange;
     readonly changes: FileChanges;
+    /** The change of settings that the same restart applies, if any. */
+    readonly settings: ReconfigurePlan | undefined;
+    /** Replaces the usual verification and the rollback of the settings, because it restores the previous binary. */
+    readonly verifyOrFallBack?: Steps<HostOperation>;
     readonly replaceBinary: Steps<HostOperation>;
     /** True if the k0s service is stopped, so it must be enabled and started instead of restarted. */
     readonly isStopped: boolean;
@@ -57,36 +64,47 @@ export const prepareToStop = pipeline((_: HostOperation) => [
     transferEtcdLeadership,
 ]);
 
-/** Restarts k0s with another binary. */
-export const switchVersion = pipeline(
-    (operation: HostOperation, { changes, replaceBinary, isStopped, checksDropIns }: VersionSwitch) => {
-        const writeFiles = changes.files && [
-            step(syncManifests, { isJoin: false }),
-            writeManagedFiles,
-            step(removeOldDropIns, changes),
-        ];
-        const triesDropIns = checksDropIns === true && (changes.dropIns || hasSavedDropIns(operation));
-        return [
-            // No backup has waited for them if another controller has joined at the new version since the preparation.
-            operation.kind === "controller" && waitForPendingImports,
-            prepareToStop,
-            operation.kind === "controller" && extendLockLease,
-            // This start loads new encryption keys, and no other rollback could bring back the old ones.
-            () => operation.progress.keyChange && saveFilesAndWatchRestart(operation, changes),
-            // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
-            // for the other version. Nor may that version understand the saved ones.
-            triesDropIns
-                ? [step(withDropInRollback, writeFiles, { writesDropIns: changes.dropIns }), requireRestartable]
-                : [discardSavedDropIns, writeFiles],
-            replaceBinary,
-            step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
-        ];
-    },
-);
+/** Restarts k0s with another binary and the settings that go with it, and verifies the node. */
+export const switchVersion = pipeline((operation: HostOperation, options: VersionSwitch) => {
+    const { change, changes, settings, replaceBinary, isStopped, checksDropIns, verifyOrFallBack } = options;
+    const restart = step(restartWithNewSettings, { stopped: isStopped }, () => undefined);
+    const version = {
+        replaceBinary,
+        recovery: step(verifyNodeOnVersion, change),
+        ownRestart: verifyOrFallBack && [restart, verifyOrFallBack],
+    };
+    const writeFiles = changes.files && [
+        step(syncManifests, { isJoin: false }),
+        writeManagedFiles,
+        step(removeOldDropIns, changes),
+    ];
+    const triesDropIns = checksDropIns === true && (changes.dropIns || hasSavedDropIns(operation));
+    return [
+        // No backup has waited for them if another controller has joined at the new version since the preparation.
+        operation.kind === "controller" && waitForPendingImports,
+        prepareToStop,
+        operation.kind === "controller" && extendLockLease,
+        // This start loads new settings or encryption keys, and no other rollback could bring back the old ones.
+        () => (settings ?? operation.progress.keyChange) && saveFilesAndWatchRestart(operation, changes, settings),
+        // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
+        // for the other version. Nor may that version understand the saved ones.
+        triesDropIns
+            ? [step(withDropInRollback, writeFiles, { writesDropIns: changes.dropIns }), requireRestartable]
+            : [discardSavedDropIns, writeFiles],
+        settings === undefined
+            ? [replaceBinary, restart, verifyOrFallBack || step(verifyVersionSwitch, change)]
+            : step(reconfigureNode, { ...settings, restart: true }, { stopped: isStopped, version }),
+    ];
+});
 
-async function saveFilesAndWatchRestart(operation: HostOperation, changes: FileChanges): Promise<void> {
+async function saveFilesAndWatchRestart(
+    operation: HostOperation,
+    changes: FileChanges,
+    plan = RESTART_ONLY_PLAN,
+): Promise<void> {
+    if (operation.kind === "controller") capturePreviousInputs(operation, changes.previous);
     if (changes.files) await saveRestorePoint(operation, changes.previous);
-    await saveRestorePoint(operation, changes.previous, RESTART_ONLY_PLAN);
+    await saveRestorePoint(operation, changes.previous, plan);
 }
 
 /**
@@ -111,9 +129,18 @@ export const removeObsoleteFilesExcept = pipeline(
     },
 );
 
-export const waitForVersion = pipeline(({ kind }: HostOperation, change: VersionChange) => [
+export const waitForVersion = pipeline((_: HostOperation, change: VersionChange) => [
     waitForK0sAfterRestart,
     verifyAfterRestart,
+    step(waitForReportedVersion, change),
+]);
+
+const verifyNodeOnVersion = pipeline((_: HostOperation, change: VersionChange) => [
+    step(waitForReportedVersion, change),
+    waitForNodeAndProcesses,
+]);
+
+const waitForReportedVersion = pipeline(({ kind }: HostOperation, change: VersionChange) => [
     kind === "controller" && waitForKubelet,
     step(verifyVersion, change),
     relabelBinaries,
@@ -129,16 +156,21 @@ export const verifyVersionSwitch = pipeline((_: HostOperation, change: VersionCh
  * neither drains nor waits for `maxUnavailable`.
  */
 export const rollBackUpgrade = pipeline(
-    (_: HostOperation, rollback: Rollback, changes: FileChanges, isStopped: boolean) => [
+    (
+        _: HostOperation,
+        rollback: Rollback,
+        { changes, settings, isStopped }: Pick<VersionSwitch, "changes" | "settings" | "isStopped">,
+    ) => [
         requireRestartable,
         step(verifyAndStopForRollback, rollback),
         reinstateOldBundles,
         step(switchVersion, {
+            change: rollback,
             changes,
+            settings,
             replaceBinary: step(rollBackBinary, rollback),
             // If there are checksums to verify, `verifyAndStopForRollback` has stopped k0s.
             isStopped: isStopped || rollback.expectedChecksums !== undefined,
         }),
-        step(verifyVersionSwitch, rollback),
     ],
 );

@@ -17,6 +17,7 @@ import type { HostOperation } from "../stages/operation";
 import { repairNextStart } from "../stages/service/repair-next-start";
 import { discardRestorePointIfRecovered } from "../stages/service/restore-point";
 import { needsDrainForContainerd } from "../stages/upgrade/container-runtime";
+import { settingsPlanOf } from "../stages/upgrade/settings";
 import { action } from "../stages/stage";
 import { requireAnnouncedRestart } from "./announced-restart";
 import { revertIfClusterIsHarmed } from "./cluster-settings";
@@ -72,7 +73,7 @@ async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promi
     const uncordons = update.drain || update.repair.uncordon;
     const failure = await runChangePhases(operation, steps, { stopsK0s: update.stopsK0s, uncordons });
     if (failure === undefined) return;
-    const cause = await rollBackIfWritesFail(operation, update.reconfigure.value, failure.error);
+    const cause = await rollBackIfWritesFail(operation, settingsPlanOf(operation, update), failure.error);
     const error = await revertIfClusterIsHarmed(operation, update, { ...failure, error: cause });
     await bestEffort(discardRestorePointIfRecovered(operation));
     throw withResumeAdvice(operation, update, error);

@@ -20,7 +20,13 @@ import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { isFailure } from "../basics/errors";
 import { environmentHash } from "../model/options/environment";
-import type { AppliedInputs, HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
+import {
+    type AppliedInputs,
+    type HostMarker,
+    type OperationRecord,
+    type CreatedOnHost,
+    RECONFIGURE,
+} from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { clearRemovalRecords } from "./membership/record-removed";
 import type { HostOperation, InstallContext, HostContext, MarkerChanges, Operation } from "./operation";
@@ -131,10 +137,14 @@ export async function takeOverRecord({ heldLock, inputs }: InstallContext): Prom
  */
 export async function writeHostMarker(
     operation: InstallContext,
-    record: OperationRecord | undefined,
+    newRecord: OperationRecord | undefined,
     deadline: Deadline,
 ): Promise<void> {
     const { progress } = operation;
+    const { kind, origin } = currentMarker(operation).operation ?? {};
+    // A change of settings does not end an upgrade, which must remain possible to resume or roll back.
+    const isPartOfUpgrade = kind === "upgrade" && newRecord?.kind === RECONFIGURE;
+    const record = isPartOfUpgrade ? { ...newRecord, kind, ...omitUndefined({ origin }) } : newRecord;
     if (record === undefined) await takeOverRecord(operation);
     // From here on, Ctrl-C does not stop the operation.
     markNodeChanged();

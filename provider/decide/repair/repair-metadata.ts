@@ -4,7 +4,7 @@ import { ownershipMarkerOf, determineOwnership } from "../identity/identity";
 import type { Scenario } from "../tables/matrix";
 import { managedKeysOf, type MetadataInput } from "../host/node-metadata";
 import { ownershipAnnotationsOf } from "../plans/plan-common";
-import { RECONFIGURE } from "../../model/host";
+import { isReconfiguration } from "../../model/host";
 import { type Drift, otherDrift } from "../../model/drift";
 import { unrepairableDrift, type Repair, type RepairSituation, NO_REPAIR } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../identity/scenario";
@@ -26,7 +26,7 @@ const REWRITE_METADATA = "adopt";
 export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;
     // An open turn or trial is reported together with the marker's record of it.
-    const reported = ownershipMarkerOf(host)?.operation?.kind === RECONFIGURE ? ["turn", "settings"] : ["turn"];
+    const reported = isReconfiguration(ownershipMarkerOf(host)?.operation) ? ["turn", "settings"] : ["turn"];
     const effects = (situation.effects ?? []).filter(({ kind }) => !reported.includes(kind));
     if (!isInstalledInThisCluster(scenario)) return NO_REPAIR;
     const marker = ownershipMarkerOf(host);

@@ -15,7 +15,7 @@ import { isNodeWorking, type Repair } from "../repair/repair-plan";
 export interface UpdateStep {
     /**
      * - `files`, `obsolete-files`: write the `files` input, and delete the files that it no longer lists.
-     * - `version`: upgrade or roll back k0s.
+     * - `version`: upgrade or roll back k0s. The same restart applies new k0s settings.
      * - `commands`, `reboot`: the steps of the `maintenance` input.
      * - `service`: all other work on the host's k0s service: applying new k0s settings, pointing a worker's kubelet at
      *   another API server, and repairing the node. These share a step so that k0s restarts at most once for them.
@@ -73,15 +73,15 @@ function planServiceStep({ repair, changes }: PendingWork, isVersionChanging: bo
     // - `settingsRestart`: new k0s settings take effect only after a restart.
     // - `isPreventive`: a healthy worker uses the API server of a controller that this run will remove. The worker
     //   switches to another API server beforehand. Nothing is broken yet, so the step does not set `isRepair`.
-    // - `changes.restart`: the `restartTriggers` input requests a restart. A version change satisfies that request.
-    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !isVersionChanging))
+    // - `changes.restart`: the `restartTriggers` input requests a restart.
+    if (repair.isPreventive === true || ((changes.settingsRestart || changes.restart) && !isVersionChanging))
         return [{ kind, disruption: "restart" }];
     // The node is broken, and restarting k0s is the repair.
     if (repair.action === "restart" && !isVersionChanging) return [{ kind, disruption: "restart", isRepair: true }];
     // The remaining work interrupts no working node. Examples are starting a stopped k0s, moving a broken worker off an
     // unavailable API server (`staleApiServer`), and applying settings that need no restart.
-    const needsRepair = repair.staleApiServer !== undefined || (!isVersionChanging && !isNodeWorking(repair));
-    return needsRepair || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
+    const hasWork = !isVersionChanging && (!isNodeWorking(repair) || changes.settings !== undefined);
+    return hasWork || repair.staleApiServer !== undefined ? [{ kind, disruption: "none" }] : [];
 }
 
 /** True if a change causes this disruption or a worse one. */

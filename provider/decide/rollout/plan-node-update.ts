@@ -86,11 +86,8 @@ export interface TurnPlan {
 
 export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     // `target` is the k0s version that the node should run. It is undefined if this update keeps the version.
-    const { target, inputs, changes } = situation;
-    const upgrade =
-        target === undefined
-            ? undefined
-            : planUpgrade({ ...situation, target, changesSettings: changes.settings !== undefined });
+    const { target, inputs } = situation;
+    const upgrade = target === undefined ? undefined : planUpgrade({ ...situation, target });
     if (upgrade?.kind === "refuse") return upgrade;
     const maintenance = mayMaintain(situation, upgrade) ? planMaintenance(situation) : undefined;
     const refusal = refuseDisruption(situation, upgrade, maintenance);

@@ -7,7 +7,7 @@ import { formatMessage } from "../../basics/message";
 import { formatList } from "../../basics/text";
 import { type Drift, otherDrift } from "../../model/drift";
 import { describeDrift } from "../../model/drift-sentences";
-import { type HostFacts, RECONFIGURE } from "../../model/host";
+import { type HostFacts, isReconfiguration } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type Announced, type Impact, isDynamicChange, permits, worstImpact } from "../../model/rollout/impact";
 import { compareDeclaredSettings } from "../../model/settings/changes";
@@ -57,7 +57,7 @@ function restartsForSettings(
 ): boolean {
     if (settings === undefined) return false;
     const record = ownershipMarkerOf(host)?.operation;
-    if (record?.kind === RECONFIGURE && record.restart === true) return true;
+    if (isReconfiguration(record) && record?.restart === true) return true;
     const edits = compareDeclaredSettings(settings, settingsOf(inputs));
     return settingsRestart && !isDynamicChange(host.units.controller?.args ?? [], edits);
 }

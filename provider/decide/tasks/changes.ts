@@ -5,11 +5,11 @@
  * what it has written and any unfinished operation.
  *
  * "Settings" are the inputs that configure the k0s service (`K0S_SETTINGS`). The marker records a change of settings as
- * an operation of kind `RECONFIGURE`.
+ * an operation for which `isReconfiguration` holds.
  */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { type HostFacts, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../../model/host";
+import { type HostFacts, type StoredNodeSettings, type OperationRecord, isReconfiguration } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { settingsOf, findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
@@ -121,7 +121,7 @@ export function listKeptDropIns({ role, files }: NodeInputs, host: HostFacts, li
 
 /** A plain restart is recorded as a reconfiguration that changes no settings. */
 function isRestartOnlyOperation(record: OperationRecord | undefined): boolean {
-    return record?.kind === RECONFIGURE && record.settings?.length === 0;
+    return isReconfiguration(record) && record?.settings?.length === 0;
 }
 
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
@@ -157,8 +157,8 @@ function settingsToReplace(
 ): StoredNodeSettings | undefined {
     const marker = ownershipMarkerOf(host);
     const args = host.units[nodeKindOf(inputs.role)]?.args;
-    const isSettingsChange = marker?.operation?.kind === RECONFIGURE && !isRestartOnlyOperation(marker.operation);
-    const interrupted = isSettingsChange ? marker.operation : undefined;
+    const isSettingsChange = isReconfiguration(marker?.operation) && !isRestartOnlyOperation(marker?.operation);
+    const interrupted = isSettingsChange ? marker?.operation : undefined;
     if (interrupted === undefined && !permits(limit, "restart")) return oldSettings;
     // Both functions name the flags that the service has lost, but `findDriftedFlags` returns nothing while an
     // operation is unfinished. An interrupted change of settings must still restore such flags, so it uses

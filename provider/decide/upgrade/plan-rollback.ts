@@ -27,21 +27,24 @@ export interface Rollback extends VersionChange {
 export function planRollback(
     host: HostFacts,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
+    mayRestart = false,
 ): Rollback | Refusal | undefined {
     // The marker records an unfinished upgrade. The record's `origin` holds the k0s version and the checksums from
     // before that upgrade.
     const record = ownershipMarkerOf(host)?.operation;
     const origin = record?.kind === "upgrade" ? record.origin : undefined;
-    const from = installedVersion(host);
+    // A killed run may have replaced the binary of a k0s that still runs. A restart for the settings must not start it.
+    const hasOldProcess = host.status.state === "responding" && host.status.version === origin?.version;
+    const from = hasOldProcess && mayRestart ? host.nextStart?.version : installedVersion(host);
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
-    const isRunning = host.status.state === "responding";
+    const isRunning = host.status.state === "responding" && !hasOldProcess;
     // A running k0s is rolled back only if the program sets both the old version and `upgrade: "in-place"`. A k0s that
     // is down is rolled back if `k0s.version` is the old version or is unset.
     const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
     if (desiredVersion !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;
-    if (isSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
+    if (hasOldProcess || isSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
     const { executables } = origin;
     if (isRunning) return refuseRollback(change, `k0s ${from} has already started`);
     return executables === undefined

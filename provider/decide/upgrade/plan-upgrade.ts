@@ -21,8 +21,6 @@ export interface UpgradeSituation extends NodeInCluster {
     readonly inputs: UpgradePathInputs;
     /** How the node differs from a healthy node, and the action that would correct that. */
     readonly repair: Repair;
-    /** The program also changes k0s's flags, environment or configuration. */
-    readonly changesSettings: boolean;
 }
 
 export interface VersionChange {
@@ -68,11 +66,8 @@ function hasInterruptedUpgrade({ host }: UpgradeSituation): boolean {
 }
 
 function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
-    const { target, changesSettings } = situation;
-    // An interrupted upgrade is resumed, with one exception: the target version is already installed, and the program
-    // changes the settings. The new version may have failed to start, and the new settings may be the fix. No upgrade
-    // is planned then, so that an ordinary update applies the settings.
-    if (hasInterruptedUpgrade(situation)) return from === target ? !changesSettings : isOlder(from, target);
+    const { target } = situation;
+    if (hasInterruptedUpgrade(situation)) return from === target || isOlder(from, target);
     return isHealthyAndIdle(situation) && isOlder(from, target);
 }
 

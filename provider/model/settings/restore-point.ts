@@ -14,6 +14,8 @@ export interface RestorePoint {
     readonly inputsHash: string;
     /** k0s.yaml, the service and its environment. Absent if the change restarts nothing. */
     readonly settings?: readonly { readonly path: string; readonly content: string | undefined }[];
+    /** During an upgrade: the `settings` to restore instead while the host has the binary of this version. */
+    readonly previous?: { readonly version: string } & Required<Pick<RestorePoint, "settings">>;
     readonly files: readonly SavedFile[];
     /** What the change writes to those paths: one entry for each attempt. Absent in a file of version 0.13.0. */
     readonly written?: readonly FileChecksum[];

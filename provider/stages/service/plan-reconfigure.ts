@@ -9,6 +9,7 @@
  * There can be several previous settings. Suppose that an update from A to B was interrupted, and the program now asks
  * for C. Each file may then reflect A or B, so the plan compares C with both.
  */
+import { isDeepStrictEqual } from "node:util";
 import { formatMessage } from "../../basics/message";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import {
@@ -19,6 +20,7 @@ import {
     replaceServiceArgs,
 } from "../../adapters/k0s/unit-file";
 import { rewriteK0sYaml } from "../../adapters/k0s/yaml";
+import { commonClusterConfig, commonSettings, isComponentSetting } from "../../decide/settings/common-settings";
 import { withEncryptionOf } from "../../decide/settings/revert";
 import { findMemberByAddress } from "../../model/addresses";
 import { type SettingChange, compareSettingValues, settingWarnings } from "../../model/settings/changes";
@@ -34,19 +36,20 @@ import { environmentHash } from "../../model/options/environment";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
 import { isFailure } from "../../basics/errors";
-import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
+import { type StoredNodeSettings, type NodeSettings, isReconfiguration } from "../../model/host";
 import { normalizeFlags, usesDynamicConfig } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { mkeHostInputsOf } from "../mke/host-inputs";
 import type { HostOperation } from "../operation";
+import { currentMarker } from "../record-operation";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
 import type { FileContent, FilePlan, PlannedContent } from "./file-content";
-import { configEditOf, planConfigChange, planDynamicConfig } from "./plan-config";
+import { configEditOf, type DynamicConfigPlan, planConfigChange, planDynamicConfig } from "./plan-config";
 import { readUnit } from "./read-unit";
 import { requireStartable } from "./require-startable";
 import { settingsRefusal } from "./settings-refusal";
-import { settingsOf } from "../../decide/host/applied-inputs";
+import { differingNames, settingsOf } from "../../decide/host/applied-inputs";
 
 /**
  * A temporary copy of the new k0s.yaml, for k0s to validate. It is in /run, so a leftover disappears at the next boot.
@@ -81,6 +84,10 @@ export interface ReconfigurePlan {
     readonly rollbackFiles: readonly FileContent[];
     /** Replaces `rollbackFiles` once the API server has run with a new encryption, which must then stay. */
     readonly encryptedRollbackFiles?: readonly FileContent[] | undefined;
+    /** Set once the marker records an upgrade. */
+    readonly common?: CommonPlan | undefined;
+    /** The rollback files are those of `common`. */
+    readonly keepsRemovals?: true;
     /**
      * The settings attempted since the last successful update, including this attempt (B and C in the example above).
      * They are saved on the host, so that a later run can undo them.
@@ -89,6 +96,22 @@ export interface ReconfigurePlan {
     /** Messages for the log. */
     readonly notes: readonly string[];
     readonly warnings: readonly string[];
+}
+
+/** The settings with which both versions of an upgrade can start. See decide/settings/common-settings.ts. */
+export interface CommonPlan extends Pick<ReconfigurePlan, "rollbackFiles" | "encryptedRollbackFiles"> {
+    readonly settings: StoredNodeSettings;
+    /** The edit only removes settings. */
+    readonly isDesired: boolean;
+    /** The files to write before the binary is replaced. */
+    readonly files: readonly FileContent[];
+    /** The ClusterConfig object to write then, if it must change. */
+    readonly object: RawObject | undefined;
+    /** The desired ClusterConfig object adds or changes a setting that the old version's components may reject. */
+    readonly lacksComponentSettings: boolean;
+    /** The files, and the `spec` of the ClusterConfig object, that belong to the previous binary. */
+    readonly previousFiles: readonly FileContent[];
+    readonly previousSpec: unknown;
 }
 
 /**
@@ -101,7 +124,7 @@ export async function planReconfigure(
     deadline: Deadline,
 ): Promise<ReconfigurePlan | undefined> {
     const record = ownershipMarkerOf(operation.hostFacts)?.operation;
-    const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
+    const interruptedUpdate = isReconfiguration(record) ? record : undefined;
     const desiredSettings = record?.kind === "add" ? joinSettingsOf(operation.inputs) : settingsOf(operation.inputs);
     const lastGood = lastGoodSettingsOf(operation.hostFacts, previousSettings);
     const settingsHistory = [lastGood, ...(record?.settings ?? [])];
@@ -132,7 +155,7 @@ export async function planReconfigure(
     const wasInterrupted =
         interruptedUpdate !== undefined || (record?.kind === "add" && (record.settings ?? []).length > 1);
     const rollback = wasInterrupted
-        ? await planSettingsRollback(operation, attemptedSettings, lastGood, current, deadline)
+        ? await planSettingsRollback(operation, [lastGood, ...attemptedSettings], lastGood, current, deadline)
         : current;
     const isReadFromFile = ({ name }: SettingChange): boolean => dynamic === undefined || isReadAtStart(name);
     const rewritten = compareSettingValues(current, { ...current, k0sConfig: config.after });
@@ -160,6 +183,34 @@ export async function planReconfigure(
         desired: edit.desired,
         rollback: rollback.k0sConfig,
     });
+    const rollbackFilesOf = (settings: HostSettings): Pick<CommonPlan, "rollbackFiles" | "encryptedRollbackFiles"> => ({
+        rollbackFiles:
+            (isServing ? filesWithEncryptionOf(config.before, settings) : undefined) ??
+            Object.values(settings.files).flat(),
+        encryptedRollbackFiles: filesWithEncryptionOf(config.after, settings),
+    });
+    const planCommon = async (): Promise<CommonPlan> => {
+        const settings = commonSettings(lastGood, attemptedSettings, operation.inputs);
+        const files = rollbackFilesOf(
+            await planSettingsRollback(operation, settingsHistory, settings, current, deadline),
+        );
+        const previous = rollbackFilesOf(rollback);
+        const existing = Object.values(current.files).flat();
+        return {
+            ...files,
+            ...planCommonObject(wasDynamic ? dynamic : undefined),
+            settings,
+            isDesired: differingNames(settings, desiredSettings).every((name) => name === "taints"),
+            // The plan rewrites exactly the `existing` files afterwards.
+            files: files.rollbackFiles.filter((file) =>
+                existing.some(
+                    ({ path, content }) => path === file.path && ![undefined, file.content].includes(content),
+                ),
+            ),
+            previousFiles: previous.encryptedRollbackFiles ?? previous.rollbackFiles,
+            previousSpec: dynamic?.current["spec"],
+        };
+    };
     return {
         unit: unit.change,
         config: config.change,
@@ -171,13 +222,21 @@ export async function planReconfigure(
         changes,
         isLastGood: changes.length === 0 && lastGood.environment === desiredSettings.environment,
         charts,
-        rollbackFiles:
-            (isServing ? filesWithEncryptionOf(config.before, rollback) : undefined) ??
-            Object.values(rollback.files).flat(),
-        encryptedRollbackFiles: filesWithEncryptionOf(config.after, rollback),
+        ...rollbackFilesOf(rollback),
+        common: currentMarker(operation).operation?.kind === "upgrade" ? await planCommon() : undefined,
         settings: attemptedSettings,
         notes: unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
         warnings: [...config.kept.map(describeKeptField), ...settingWarnings(changes)],
+    };
+}
+
+function planCommonObject(plan: DynamicConfigPlan | undefined): Pick<CommonPlan, "object" | "lacksComponentSettings"> {
+    if (plan?.object === undefined) return { object: undefined, lacksComponentSettings: false };
+    const common = commonClusterConfig(plan.current, plan.object);
+    const remaining = compareSettingValues({ k0sConfig: common }, { k0sConfig: plan.object });
+    return {
+        object: isDeepStrictEqual(common, plan.current) ? undefined : common,
+        lacksComponentSettings: remaining.some(({ name }) => isComponentSetting(name)),
     };
 }
 
@@ -205,22 +264,22 @@ function filesWithEncryptionOf(edited: unknown, { files, k0sConfig }: HostSettin
 
 /**
  * Computes the rollback after an interrupted update. The files on the host cannot serve as the backup, because they may
- * hold untested settings. So this function plans the reverse change, from `attemptedSettings` to `lastGood`. A file that
+ * hold untested settings. So this function plans the reverse change, from `history` to `lastGood`. A file that
  * needs no reverse change is taken from `current`.
  */
 async function planSettingsRollback(
     operation: HostOperation,
-    attemptedSettings: readonly NodeSettings[],
+    history: readonly NodeSettings[],
     lastGood: StoredNodeSettings,
     { files: current }: HostSettings,
     deadline: Deadline,
 ): Promise<HostSettings> {
-    const unit = await planUnitChange(operation, attemptedSettings, lastGood, deadline);
-    const edit = configEditOf(operation, [lastGood, ...attemptedSettings], lastGood);
+    const unit = await planUnitChange(operation, history, lastGood, deadline);
+    const edit = configEditOf(operation, history, lastGood);
     const config = await planConfigChange(operation, edit, unit.args, deadline);
     const environment = await planEnvironmentChange(
         operation,
-        attemptedSettings,
+        history,
         { environment: lastGood.variables ?? {} },
         deadline,
     );

@@ -12,7 +12,7 @@ import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hashOfChangedInputs, withOrigins } from "../../decide/settings/write-outage";
 import { newWatch } from "../../decide/settings/write-watch";
 import { findMemberByAddress } from "../../model/addresses";
-import { RECONFIGURE } from "../../model/host";
+import { isReconfiguration, type StoredNodeSettings, RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isImageBundle } from "../../model/machine/image-bundles";
 import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
@@ -69,8 +69,9 @@ export async function saveRestorePoint(
     const changes = withOrigins(plan?.environment ? [...names, "environment"] : names, previous, inputs);
     // An earlier edit of the program has replaced that file.
     const earlierEdits = loadedKeyFile.map(({ path }) => ({ name: path, isRepair: false }));
-    const settings = plan && [...(earlier?.settings ?? []), ...(plan.encryptedRollbackFiles ?? plan.rollbackFiles)];
-    const { applied, flags, environment } = currentMarker(operation);
+    const earlierSettings = plan?.keepsRemovals ? earlier?.settings : (earlier?.previous ?? earlier)?.settings;
+    const settings = plan && [...(earlierSettings ?? []), ...(plan.encryptedRollbackFiles ?? plan.rollbackFiles)];
+    const { applied, flags, environment, operation: record } = currentMarker(operation);
     const secrets = earlier?.secrets ?? (plan && (await findReadableSecrets(operation)));
     const { keyChange = earlier?.keyChange } = progress;
     const point: RestorePoint = {
@@ -78,6 +79,7 @@ export async function saveRestorePoint(
         changes: lastOfEach("name", [...changes, ...earlierEdits, ...(earlier?.changes ?? [])]),
         inputsHash: hashOfChangedInputs(inputs),
         ...omitUndefined({ tolerated, settings: settings ? lastOfEach("path", settings) : earlier?.settings }),
+        ...omitUndefined({ previous: withPreviousFiles(earlier?.previous, record?.origin?.version, plan) }),
         files: lastOfEach("path", [...files, ...(earlier?.files ?? [])]),
         written: [...(earlier?.written ?? []), ...(await listWrittenFiles(operation, files, plan))],
         marker: omitUndefined({ applied, flags, environment }),
@@ -89,10 +91,19 @@ export async function saveRestorePoint(
         earlierChanges: earlier?.earlierChanges?.length ? earlier.earlierChanges : listEarlierChanges(operation, names),
     };
     await target.writeFile(RESTORE_POINT_PATH, JSON.stringify(point), 0o600, commandDeadline());
-    if (plan !== undefined) shareChange(operation, previous, point);
+    if (plan !== undefined) shareChange(operation, previous, point, plan.keepsRemovals && plan.common?.settings);
     // The record that precedes the change writes the marker.
     progress.marker.hasRestorePoint = true;
     progress.writeWatch = newWatch(point, { isRestored: false });
+}
+
+function withPreviousFiles(
+    earlier: RestorePoint["previous"],
+    version: string | undefined,
+    plan: ReconfigurePlan | undefined,
+): RestorePoint["previous"] {
+    if (plan?.common === undefined || version === undefined) return earlier;
+    return { version, settings: lastOfEach("path", [...(earlier?.settings ?? []), ...plan.common.previousFiles]) };
 }
 
 /** The checksums that the saved files will have after the change. */
@@ -110,7 +121,8 @@ async function listWrittenFiles(
     }
     const environment = plan?.environment ? await planEnvironment(operation, inputs.environment, deadline) : undefined;
     const planned = [plan?.config, plan?.unit, ...(environment?.changedFiles ?? [])];
-    for (const { path } of plan?.rollbackFiles ?? []) {
+    written.push(...(plan?.common?.files ?? []).map((file) => ({ path: file.path, sha256: checksumOf(file) })));
+    for (const { path } of [...(plan?.rollbackFiles ?? []), ...(plan?.common?.previousFiles ?? [])]) {
         const change = planned.find((file) => file?.path === path);
         // Without a change, an interrupted run has written the file, and this plan's rollback is based on its content.
         written.push({ path, sha256: change ? checksumOf(change) : await target.sha256(path, deadline) });
@@ -124,11 +136,17 @@ function listEarlierChanges({ peers, inputs }: HostOperation, names: readonly st
     );
 }
 
-function shareChange(operation: HostOperation, previous: NodeInputs, point: RestorePoint): void {
+function shareChange(
+    operation: HostOperation,
+    previous: NodeInputs,
+    point: RestorePoint,
+    common?: StoredNodeSettings,
+): void {
     const { inputs, peers } = operation;
     // The old settings may need a file that this update goes on to delete.
     if (Object.keys(previous.files).some((path) => !(path in inputs.files))) return;
-    const settings = [settingsOf(previous), settingsOf(inputs)];
+    const { variables: _, ...restored }: StoredNodeSettings = common ?? settingsOf(previous);
+    const settings = [restored, settingsOf(inputs)];
     peers.changes.push({
         point: { ...point, files: [], earlierChanges: [] },
         applied: appliedInputsOf(inputs),
@@ -189,7 +207,7 @@ export async function restoreSavedFiles(host: InstallContext, deadline: Deadline
     Object.assign(progress.marker, { applied, flags, environment });
     const record = currentMarker(host).operation;
     // If this run is killed before the restart, the next one must not take the restored files for loaded.
-    if (point.settings && record?.kind === RECONFIGURE) progress.marker.operation = { ...record, restart: true };
+    if (point.settings && record && isReconfiguration(record)) progress.marker.operation = { ...record, restart: true };
     const files = await selectRestorableFiles(host, point);
     const entries = Object.fromEntries(files.map(({ path, markerEntry }) => [path, markerEntry]));
     await recordManagedFiles(host, { ...recordedFiles(host), ...entries }, { files: Object.keys(entries) }, deadline);
@@ -225,7 +243,7 @@ export async function withSufficientQuota<T extends FileContent>(
 /** Records that k0s runs with the old settings, so that a revert of the program does not restart it. */
 export async function recordRollback(host: InstallContext): Promise<void> {
     const record = currentMarker(host).operation;
-    if (record?.kind === RECONFIGURE || record?.kind === "add")
+    if (record && (isReconfiguration(record) || record.kind === "add"))
         await writeHostMarker(host, { ...record, restart: false, isRolledBack: true }, commandDeadline());
 }
 

@@ -48,9 +48,11 @@ export const recordUpgrade = stage(
         let origin = existingRecord?.kind === "upgrade" ? existingRecord.origin : { version: from };
         if (origin !== undefined && needsChecksums(origin, upgrade))
             origin = await readPreUpgradeState(operation, origin.version, deadline);
+        // It also keeps the settings that an earlier attempt may have written.
+        const earlier = existingRecord?.kind === "upgrade" ? existingRecord : {};
         await writeHostMarker(
             operation,
-            { ...buildOperationRecord(operation, "upgrade"), ...omitUndefined({ origin }) },
+            { ...earlier, ...buildOperationRecord(operation, "upgrade"), ...omitUndefined({ origin }) },
             deadline,
         );
         if (kind === "controller") await permitMixedVersions(operation, to);
