@@ -18,13 +18,14 @@ import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkFiles } from "../stages/files/managed-files";
-import { hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
+import { type BinarySource, hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
 import { hasHook } from "../stages/hooks";
 import type { HostOperation, InstallContext, HostContext } from "../stages/operation";
 import { action } from "../stages/stage";
 import { stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { buildBundleUploadContext, copyBundlesEarly, waitForImageImport } from "../stages/upgrade/image-bundles";
+import { checkSysinfo } from "../stages/upgrade/sysinfo";
 import { findRequiredImageVersion, warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { UPGRADE_CHECKS } from "./update-checks";
 import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
@@ -58,10 +59,6 @@ export const prepareUpgrade = pipeline(
         // helper (the controller through which the cluster is accessed). `UPGRADE_CHECKS.binary` then stages this
         // node's new binary, and stores that binary here for the later steps.
         const binaryToCopy = new StepResult(helperBinary(operation));
-        const stageAndValidate = (change: VersionChange): Steps<HostContext> => [
-            step(stageUpgradeBinary, change, binaryToCopy),
-            step(validateSettings, change),
-        ];
         // A dependent with an explicit source (`k0s.localPath`, `k0s.downloadUrl` or `k0s.ociArtifact`) is staged
         // concurrently with this node. The other dependents copy this node's new binary, so they are staged afterwards.
         const nodesWithSource = dependents.filter(({ machine }) => hasExplicitSource(machine.inputs));
@@ -92,9 +89,9 @@ export const prepareUpgrade = pipeline(
                 stageBinaries: [
                     concurrently<HostOperation>(
                         UPGRADE_CHECKS.binary.steps(operation, context),
-                        runOnDependents(nodesWithSource, stageAndValidate),
+                        runOnDependents(nodesWithSource, stageAndValidate(binaryToCopy)),
                     ),
-                    runOnDependents(nodesWithoutSource, stageAndValidate),
+                    runOnDependents(nodesWithoutSource, stageAndValidate(binaryToCopy)),
                 ],
             }),
             upgrade.isFirstController && step(warnAboutCluster, upgrade),
@@ -118,15 +115,22 @@ export const prepareDependents = pipeline(
             step(distributeImageBundles, dependents, {
                 to: change.to,
                 precedesBackup: false,
-                stageBinaries: runOnDependents(nodesWithSource, (dependentChange) => [
-                    step(stageUpgradeBinary, dependentChange, helperBinary(operation)),
-                    step(validateSettings, dependentChange),
-                ]),
+                stageBinaries: runOnDependents(nodesWithSource, stageAndValidate(helperBinary(operation))),
             }),
             step(warnAboutCluster, change),
         ];
     },
 );
+
+function stageAndValidate(
+    source: BinarySource | StepResult<BinarySource>,
+): (change: VersionChange) => Steps<HostContext> {
+    return (change) => [
+        step(stageUpgradeBinary, change, source),
+        step(validateSettings, change),
+        step(checkSysinfo, change),
+    ];
+}
 
 interface Distribution {
     readonly to: string;

@@ -50,8 +50,9 @@ import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
+import { checkSysinfo } from "../stages/upgrade/sysinfo";
 import { type Check, dryRunChecks } from "./checks";
-import { pipeline, StepResult, step } from "./pipeline";
+import { concurrently, pipeline, StepResult, step } from "./pipeline";
 import { assumedReconfigurePlan } from "./reconfigure-node";
 import { checkOtherControllers } from "./restart";
 import { warnOfElection } from "../stages/manifests/hand-over-manifests";
@@ -88,7 +89,7 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
         requiredAccess: "write",
         steps: (_, { upgrade, source }) => [
             source.captureFrom(stageUpgradeBinary, upgrade, source.value),
-            step(validateSettings, upgrade),
+            concurrently<HostOperation>(step(validateSettings, upgrade), step(checkSysinfo, upgrade)),
         ],
     },
 };

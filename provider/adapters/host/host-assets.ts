@@ -1,6 +1,7 @@
 import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { Deadline } from "../../basics/deadline";
+import type { RejectedCheck } from "./sysinfo";
 
 /** Manages what a node needs besides k0s itself: configuration files and their owners, SELinux labels and services. */
 export interface HostAssets {
@@ -29,6 +30,8 @@ export interface HostAssets {
         flags: readonly string[],
         deadline: Deadline,
     ): Promise<string | undefined>;
+    /** The pre-flight checks of this k0s binary that the host fails. Throws if k0s reaches no verdict. */
+    findRejectedChecks(k0s: string, node: SysinfoNode, deadline: Deadline): Promise<readonly RejectedCheck[]>;
     /** Has containerd parse a temporary copy of a drop-in. Undefined if it accepts the file, or cannot be run. */
     findDropInError(trial: DropInTrial, deadline: Deadline): Promise<{ readonly line?: number } | undefined>;
     /** Removes the files, then the directories that are empty, children first. Returns what could not be removed. */
@@ -70,6 +73,12 @@ export interface FileFacts {
 
 export function absentFileFacts(path: string): FileFacts {
     return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
+}
+
+export interface SysinfoNode {
+    readonly isController: boolean;
+    readonly isWorker: boolean;
+    readonly dataDir: string;
 }
 
 export interface DropInTrial {

@@ -11,7 +11,9 @@ import {
     type HostImages,
     type PathPermissions,
     type SelinuxChange,
+    type SysinfoNode,
 } from "./host-assets";
+import { parseSysinfo, type RejectedCheck } from "./sysinfo";
 import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { RunScript } from "./script-protocol";
@@ -125,6 +127,20 @@ export class SshHostAssets implements HostAssets {
         const line = /^rejected (\d*)$/m.exec(output.toString())?.[1];
         if (line === undefined) return undefined;
         return line === "" ? {} : { line: Number(line) };
+    }
+
+    async findRejectedChecks(k0s: string, node: SysinfoNode, deadline: Deadline): Promise<readonly RejectedCheck[]> {
+        const stage = "running `k0s sysinfo`";
+        const roles = { CONTROLLER: String(node.isController), WORKER: String(node.isWorker) };
+        const output = (
+            await this.run("sysinfo", { K0S: k0s, ...roles, DATA_DIR: node.dataDir }, stage, deadline)
+        ).toString();
+        const rejected = parseSysinfo(output);
+        if (rejected !== undefined) return rejected;
+        throw this.commandError(
+            stage,
+            `\`${k0s} sysinfo\` reached no verdict (${/exit \d+(?=\n$)/.exec(output)?.[0] ?? "no output"})`,
+        );
     }
 
     async findFlagError(

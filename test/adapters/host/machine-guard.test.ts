@@ -178,6 +178,7 @@ describe("the guard of an operation", () => {
             "list-listeners",
             "unknown-names",
             "check-flags",
+            "sysinfo",
             "selinux-rules",
             "find-units",
             "maintenance-status",

@@ -56,6 +56,7 @@ export function fakeAssets(
             users: users.filter((user) => !state.accounts.has(user)),
             groups: groups.filter((group) => !state.accounts.has(group)),
         }),
+        findRejectedChecks: async () => [],
         findDropInError: async () => undefined,
         findFlagError: async () => undefined,
         remove: async (removed) => {

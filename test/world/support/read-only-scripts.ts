@@ -14,6 +14,7 @@ export const READ_ONLY_SCRIPTS: ReadonlySet<string> = new Set([
     "file-size",
     "unknown-names",
     "check-flags",
+    "sysinfo",
     "check-reset",
     "reboot-required",
     "maintenance-status",

@@ -5,9 +5,9 @@ import type { Range } from "../model/random";
 import type { Unit } from "../model/units";
 import type { SimWorld } from "../model/world";
 import type { SimCluster } from "./cluster";
-import { listDropIns } from "./containerd";
 import type { Kubelet } from "./kubelet";
 import { type NodeConfig, nodeConfigOf, RUNTIME_CONFIG_PATH, runtimeConfig } from "./node-config";
+import { listRejectedChecks } from "./preflight";
 import { writeReleaseFiles } from "./release-files";
 import { unknownEtcdFlag } from "./releases";
 
@@ -99,17 +99,10 @@ export abstract class K0sDaemon {
         return tokenFile === undefined ? undefined : this.host.files.text(tokenFile);
     }
 
-    /** k0s rejects cgroup v1 from 1.35, and containerd drop-in files in format version 2 from 1.36. */
     private preflightFailure(): string | undefined {
         const { enableWorker, ignorePreflight, version } = this.config;
-        const { files, options } = this.host;
-        if (!enableWorker || ignorePreflight) return undefined;
-        const isBefore135 = /^v1\.3[0-4]\./.test(version);
-        if (options.cgroup === 1 && !isBefore135) return "Rejected: cgroup v1 is not supported";
-        if (isBefore135 || version.startsWith("v1.35.")) return undefined;
-        const dropIns = listDropIns(files).map((path) => files.text(path));
-        const hasVersion2 = dropIns.some((text) => /^version = 2\b/m.test(text ?? ""));
-        return hasVersion2 ? "unsupported configuration version: expected 3, got 2" : undefined;
+        const [line] = ignorePreflight ? [] : listRejectedChecks(this.host, version, enableWorker);
+        return line?.replace(/.*\(rejected: (.*)\)/, "Rejected: $1");
     }
 
     private extractExecutables(): void {

@@ -1,6 +1,8 @@
 /** Simulates the provider's scripts that install and control the k0s service, run hooks, close ports and reboot a host. */
 import { readConfig } from "../k0s/node-config";
+import { listRejectedChecks } from "../k0s/preflight";
 import type { SimHost } from "../model/host";
+import { versionOfBinary } from "../model/k0s-binary";
 import type { Unit, UnitName } from "../model/units";
 import { requireK0sBinary } from "./files";
 import { ScriptFailure, type ScriptHandlers } from "./handler";
@@ -31,6 +33,14 @@ const SERVICE_ACTIONS: Readonly<Record<string, (unit: Unit) => void>> = {
 
 export const SERVICE_SCRIPTS = {
     "check-flags": (_host, args) => flagError(args.lines("FLAGS")),
+
+    sysinfo(host, args) {
+        const version = versionOfBinary(host.files.read(args.get("K0S")));
+        if (version === undefined) return ["", "exit 127"];
+        const rejected = listRejectedChecks(host, version, args.get("WORKER") === "true");
+        const ending = rejected.length === 0 ? ["", "exit 0"] : ["Error: sysinfo failed", "", "exit 1"];
+        return ["Operating system: Linux (pass)", ...rejected, ...ending];
+    },
 
     "install-service"(host, args): undefined {
         const k0sPath = requireK0sBinary(host.files, args.get("K0S"));
