@@ -50,7 +50,7 @@ export interface NodeArgs {
      */
     k0s?: Input<K0sArgs>;
     /**
-     * With `"in-place"`, a node that runs an older k0s than `k0s.version` is drained, upgraded and restarted. Requires `k0s.version`
+     * With `"in-place"`, a node that runs an older k0s than `k0s.version` is upgraded and restarted, usually after a drain unless it is a patch. Requires `k0s.version`
      * and plain k0s; MKE is upgraded with mkectl. Default `"never"`.
      */
     upgrade?: Input<"never" | "in-place">;

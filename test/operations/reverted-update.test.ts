@@ -33,12 +33,12 @@ describe("reverting a failed update", function () {
         name: string,
         version: string,
         fault: () => void,
+        more: RawObject = {},
     ): Promise<{ id: string; outs: RawObject }> {
         const { sim } = world;
         const { id, outs } = await world.create(name);
         sim.onEvent(({ detail }) => detail === "swap-binary" && fault());
-        // Without a drain, a patch upgrade is rolled back in the same run.
-        const inputs = { ...upgradeTo(sim, version), drain: { enabled: true }, timeouts: { ready: 3, api: 5 } };
+        const inputs = { ...upgradeTo(sim, version), timeouts: { ready: 3, api: 5 }, ...more };
         const failed = await outputsAfterFailure(world.update(name, id, outs, inputs), /rollout has stopped/);
         sim.onEvent(undefined);
         newRun();
@@ -119,10 +119,13 @@ describe("reverting a failed update", function () {
     ] as const) {
         const isPatch = to === NEXT_PATCH;
         it(`${isPatch ? "rolls back a patch" : "keeps a minor"} upgrade of a worker whose new k0s runs`, async () => {
-            world = await TestCluster.start(["w1", "w2"], { speed: 10, k0s: from });
+            world = await TestCluster.start(["w1"], { speed: 10, k0s: from });
             const w1 = world.sim.getHost("w1");
             await upgradeController(to);
-            const failed = await failUpgrade("w1", to, () => void (w1.hostName = "other"));
+            // An undrained node whose kubelet fails after a patch upgrade is rolled back in the same run.
+            const failed = isPatch
+                ? await failUpgrade("w1", to, () => undefined, { hooks: { afterUpgrade: ["exit 1"] } })
+                : await failUpgrade("w1", to, () => void (w1.hostName = "other"));
             w1.hostName = "w1";
             // Without a rollback, nothing restarts the kubelet under its restored name.
             if (!isPatch) {
