@@ -41,6 +41,28 @@ describeWithBothToolsets("the sync of uutils", () => {
     }
 });
 
+describeWithBothToolsets("the syncs of a written file", () => {
+    const LOGGING_SYNC = `mkdir -p /srv/disk
+printf '%s\\n' '#!/bin/sh' 'echo "$* $(cat /srv/disk/file 2>/dev/null)" >>/srv/synced' >/run/fake/sync
+chmod +x /run/fake/sync
+`;
+    /** Each call of `sync`, followed by the file's content at that time. */
+    const listSyncs = (prepare: string): readonly string[] => {
+        const values = { FILE: "/srv/disk/file", MODE: "0600", CONTENT: btoa("new"), SIZE: "3" };
+        const inspect = "sed 's/[^ ]*pulumi-mke-file[^ ]*/temporary/; s/ $//' /srv/synced";
+        return runInNamespace("write-file", values, LOGGING_SYNC + prepare, inspect).seen;
+    };
+
+    it("cover every directory that leads to a new file", () => {
+        assert.deepEqual(listSyncs(""), ["--version", "-- / /srv", "-- temporary", "-- /srv/disk/ new"]);
+    });
+
+    it("cover only the content and the directory of a replaced file", () => {
+        const expected = ["--version old", "-- temporary old", "-- /srv/disk/ new"];
+        assert.deepEqual(listSyncs("printf old >/srv/disk/file"), expected);
+    });
+});
+
 describeWithBothToolsets("a copy that cannot be synced to disk", () => {
     it("does not get the name of an upload", () => {
         const values = { TEMPORARY: "/srv/disk/.upload", FILE: "/srv/disk/file", MODE: "0600", OWNER: "0:0", NEW: "" };

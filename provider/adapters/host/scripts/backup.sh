@@ -102,7 +102,7 @@ copy_bundles() {
     while read -r sum bundle; do
         mkdir -p "$copies"
         cat "$bundle" >"$work/bundle"
-        sync "$(sync_option)" "$work/bundle"
+        sync_paths "$work/bundle"
         mv -f "$work/bundle" "$copies/$sum.tar"
         sync_name "$copies/$sum.tar"
     done <"$work/uncopied"
@@ -249,7 +249,7 @@ else
     [ ! -e "$final" ] || fail "$final exists already"
 fi
 chmod 0600 "$work/archive"
-sync "$(sync_option)" "$work/archive"
+sync_paths "$work/archive"
 mv "$work/archive" "$final"
 sync_name "$final"
 [ "$KEEP" -eq 0 ] || remove_old

@@ -3,8 +3,15 @@
 # them, and flushes every file system.
 
 # Without -d, uutils does that too. It would then wait for any dead NFS server, and report no error.
-sync_option() {
-    case $(sync --version 2>/dev/null) in *uutils*) printf %s -d ;; *) printf %s -- ;; esac
+sync_option=''
+find_sync_option() {
+    [ -z "$sync_option" ] || return 0
+    case $(sync --version 2>/dev/null) in *uutils*) sync_option=-d ;; *) sync_option=-- ;; esac
+}
+
+sync_paths() {
+    find_sync_option
+    sync "$sync_option" "$@"
 }
 
 # sync_name PATH: writes the directory entries that lead to the path to disk. Some file systems cannot sync a directory.
@@ -12,13 +19,27 @@ sync_name() {
     set -- "${1%/*}"
     while [ "${1%/*}" != "$1" ]; do set -- "${1%/*}" "$@"; done
     shift
-    sync "$(sync_option)" / "$@" 2>/dev/null || true
+    sync_paths / "$@" 2>/dev/null || true
+}
+
+# sync_for_rename FROM TO: precedes `rename_synced`, and fails if the disk reports an error. The directories that lead to a
+# file are synced before it first exists, so replacing it need not sync them again.
+sync_for_rename() {
+    [ -e "$2" ] || sync_name "${2%/*}"
+    sync_paths "$1"
+}
+
+# rename_synced FROM TO
+rename_synced() {
+    mv -f "$1" "$2"
+    sync_paths "${2%/*}/" 2>/dev/null || true
 }
 
 # sync_tree PATH: writes a file, or a directory with its content, to disk. Fails if the disk reports an error.
 sync_tree() {
-    find "$1" -type f -exec sync "$(sync_option)" {} + || return 1
-    find "$1" -type d -exec sync "$(sync_option)" {} + 2>/dev/null || true
+    find_sync_option
+    find "$1" -type f -exec sync "$sync_option" {} + || return 1
+    find "$1" -type d -exec sync "$sync_option" {} + 2>/dev/null || true
     sync_name "$1"
 }
 

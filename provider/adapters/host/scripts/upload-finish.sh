@@ -12,10 +12,9 @@ sum=$(sha256_of "$TEMPORARY")
 chown "$OWNER" "$TEMPORARY"
 chmod "$MODE" "$TEMPORARY"
 written=$(stat -c '%s %Y' "$TEMPORARY")
-sync "$(sync_option)" "$TEMPORARY"
+sync_for_rename "$TEMPORARY" "$FILE"
 if [ "$NEW" = yes ]; then
     if [ -e "$FILE" ] || [ -L "$FILE" ]; then fail "$FILE was created by another process during the upload"; fi
 fi
-mv -f "$TEMPORARY" "$FILE"
-sync_name "$FILE"
+rename_synced "$TEMPORARY" "$FILE"
 printf '%s' "$written"

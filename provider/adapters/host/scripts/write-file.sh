@@ -15,11 +15,10 @@ printf '%s' "$CONTENT" | from_base64 >"$temporary"
 [ "$(size_of "$temporary")" = "$SIZE" ] || fail "writing $FILE failed; is the disk full?"
 chown 0:0 "$temporary"
 chmod "$MODE" "$temporary"
-sync "$(sync_option)" "$temporary"
+sync_for_rename "$temporary" "$FILE"
 if have flock; then
     exec 9<"$directory"
     await_lock 9 20 || fail "timed out waiting for another process to unlock $directory"
 fi
 on_machine
-mv -f "$temporary" "$FILE"
-sync_name "$FILE"
+rename_synced "$temporary" "$FILE"
