@@ -1,5 +1,5 @@
 /** Runs k0sctl, the baseline of the benchmarks that use lab machines. */
-import { execFile } from "node:child_process";
+import { execFile, type ExecFileException } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -7,6 +7,21 @@ import { LAB_DIR, type Machine } from "../lab/machines";
 import { withTempFolder } from "./setup";
 
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
+/** k0sctl logs to stdout, and its last lines have the error. */
+const ERROR_LINES = 15;
+
+export class K0sctlError extends Error {}
+
+/** Repeats a measurement in which k0sctl has failed, and prints each of its errors. */
+export async function repeatIfK0sctlFails<T>(measure: () => Promise<T>, attempts = 3): Promise<T> {
+    try {
+        return await measure();
+    } catch (error) {
+        if (!(error instanceof K0sctlError) || attempts <= 1) throw error;
+        console.error(`${error.message}\nRepeating the run.`);
+        return repeatIfK0sctlFails(measure, attempts - 1);
+    }
+}
 
 /** Returns the fields that every entry of `spec.hosts` in a k0sctl.yaml needs. */
 export function k0sctlHost({ address }: Machine, { isWorker }: { isWorker: boolean }): object {
@@ -31,6 +46,11 @@ export function k0sctlApply(k0sctl: string, spec: object, ...flags: readonly str
         await promisify(execFile)(k0sctl, ["apply", ...flags, "--config", config], {
             env,
             maxBuffer: MAX_OUTPUT_BYTES,
+        }).catch((error: ExecFileException) => {
+            // Without an exit code, k0sctl has not run, and another attempt cannot help.
+            if (typeof error.code !== "number") throw error;
+            const lines = `${error.stdout}${error.stderr}`.trimEnd().split("\n").slice(-ERROR_LINES);
+            throw new K0sctlError([`k0sctl apply exited with ${error.code}:`, ...lines].join("\n"));
         });
     });
 }

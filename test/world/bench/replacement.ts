@@ -30,7 +30,7 @@ import type { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
 import { type BenchCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
 import { k0sctlSpec, upAndPrintStages, waitUntilAllReady } from "./installers";
-import { k0sctlApply } from "./k0sctl";
+import { k0sctlApply, repeatIfK0sctlFails } from "./k0sctl";
 import { repeat, secondsOf } from "./measure";
 import { withEngine } from "./setup";
 import { type Figure, median, notMeasured, ratio, withoutGoal } from "./figures";
@@ -40,7 +40,7 @@ const NEW_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [c4, c5, c6] };
 const COMBINED_LAYOUT: Layout = { ...OLD_LAYOUT, controllers: [...OLD_LAYOUT.controllers, ...NEW_LAYOUT.controllers] };
 
 /** The highest acceptable multiples of k0sctl's times. */
-const GOALS = { seconds: 0.55, longestGap: 1 };
+const GOALS = { seconds: 0.5, longestGap: 1 };
 
 interface ReplacementSteps {
     /** Runs after the bootstrap, and is not timed. */
@@ -63,8 +63,10 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
         const apply: Apply = (layout, reset) => k0sctlApply(k0sctl, k0sctlSpec({ ...cluster, layout }, release, reset));
         const measureSteps = (steps: ReplacementSteps) => measure(steps, apply, cluster, release);
         return repeat(runs, async () => ({
-            k0sctl: await measureSteps(k0sctlSteps(apply)),
-            pulumi: await withEngine(cli, {}, (engine) => measureSteps(pulumiSteps(engine, release))),
+            k0sctl: await repeatIfK0sctlFails(() => measureSteps(k0sctlSteps(apply))),
+            pulumi: await repeatIfK0sctlFails(() =>
+                withEngine(cli, {}, (engine) => measureSteps(pulumiSteps(engine, release))),
+            ),
         }));
     });
     const pulumiRuns = results.map((run) => run.pulumi);
