@@ -1,13 +1,13 @@
 /**
- * Controllers join one at a time, under the cluster lock. To save time, a controller with a kubelet can release
- * ("yield") the lock while it waits for its Kubernetes Node to become Ready (safety.md 14). If c2 and c3 both join:
+ * Controllers join one at a time, under the cluster lock. To save time, a controller can release ("yield") the lock
+ * while it waits for its processes and its Kubernetes Node, if any (safety.md 14). If c2 and c3 both join:
  * 1. c2 takes the lock, becomes an etcd voter, and yields the lock.
- * 2. c3 takes the lock and joins etcd. Meanwhile, c2 waits for its Node.
+ * 2. c3 takes the lock and joins etcd. Meanwhile, c2 runs these checks.
  * 3. c2 takes the lock again and completes its join.
  */
 import { NO_LOCK } from "../../lock/no-lock";
 import { waitForJoiningController } from "../../pipelines/restart";
-import { type HostOperation, runsWorkloads } from "../../stages/operation";
+import type { HostOperation } from "../../stages/operation";
 import { InitFailure } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
 import { newNode, type ManagedNode, withSession } from "../reconcile/session";
@@ -24,7 +24,7 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     const lockState: { voterOperation?: HostOperation; hasYieldedLock?: boolean } = {};
     const shouldReleaseLockEarly = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
-        lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs);
+        lockState.hasYieldedLock = run.inFlight.mayYieldLock(inputs);
         // If the run is killed, nothing else in the cluster shows that this member is an unfinished join.
         if (lockState.hasYieldedLock) operation.heldLock.keepRecord();
         return lockState.hasYieldedLock;
@@ -37,7 +37,7 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     const { voterOperation, hasYieldedLock } = lockState;
     if (voterOperation === undefined || hasYieldedLock !== true) return firstResult;
 
-    // `isStarting` keeps other controllers from yielding the lock while this controller waits for its Node.
+    // `isStarting` keeps other controllers from yielding the lock while this controller runs its checks.
     // `isUnderway` records that this run has already changed the node.
     const resumedNode: ManagedNode = {
         ...newNode(run, inputs, firstResult.outputs),
