@@ -4,6 +4,8 @@
  *
  * - The "target" is the host that the operation changes. It is skipped as a candidate.
  * - The "pins" are the cluster ID and CA fingerprint that the helper must have.
+ * - A "witness" is a candidate that only confirms the helper's cluster. Its API server and etcd are queried, but its
+ *   host need not be probed again.
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
@@ -55,6 +57,8 @@ export interface CandidateRequest {
     readonly openHost: HostOpener;
     /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
     readonly unresponsiveHosts?: UnresponsiveHosts;
+    /** The controllers that have been helpers in this run. */
+    readonly reachedHosts?: ReadonlySet<string>;
     readonly log: Log;
     /** Where to look for k0s's data directory and binary on a candidate, unless k0s reports other paths. */
     readonly dataDir?: string;
@@ -76,12 +80,18 @@ export async function findHelperAmong(
     if (needsOnlyOneController(request)) {
         return findFirstUsableHelper(request, candidates, skipped, deadline);
     }
-    const results = await inspectAll(request, candidates, deadline);
+    const witnesses = listWitnesses(request, candidates);
+    const results = await inspectAll(request, candidates, witnesses, deadline);
     const connections = results.filter((result) => "connection" in result).map((result) => result.connection);
     const connection = await requireSameCluster(
         connections,
         () => request.targetAddresses?.(deadline) ?? Promise.resolve([]),
     );
+    if (witnesses.some(({ host }) => host === connection?.helperController.address)) {
+        // The expected helper is unusable, and a witness's host facts may be too old for a helper.
+        connection?.close();
+        return findHelperAmong({ ...request, reachedHosts: new Set() }, candidates, skipped, deadline);
+    }
     // Only the candidates listed before the helper count as skipped. If such a candidate was usable,
     // `requireSameCluster` passed over it because it is the target under another address.
     const helperIndex = results.findIndex((result) => "connection" in result && result.connection === connection);
@@ -89,6 +99,17 @@ export async function findHelperAmong(
     for (const result of earlierResults)
         recordSkipped(request, "connection" in result ? toSkippedTargetAlias(result.connection) : result, skipped);
     return connection;
+}
+
+/** The candidates after the first one that has already been a helper, and so will probably be the helper again. */
+function listWitnesses(
+    { reachedHosts, target, unresponsiveHosts }: CandidateRequest,
+    candidates: readonly ControllerAddress[],
+): readonly ControllerAddress[] {
+    const index = candidates.findIndex(
+        ({ host }) => host !== target && reachedHosts?.has(host) === true && unresponsiveHosts?.has(host) !== true,
+    );
+    return index === -1 ? [] : candidates.slice(index + 1);
 }
 
 function needsOnlyOneController({ isReadOnlyCaller, expectedCluster }: CandidateRequest): boolean {
@@ -114,10 +135,13 @@ async function findFirstUsableHelper(
 async function inspectAll(
     request: CandidateRequest,
     candidates: readonly ControllerAddress[],
+    witnesses: readonly ControllerAddress[],
     deadline: Deadline,
 ): Promise<CandidateResult[]> {
     const startedAt = performance.now();
-    const inspections = candidates.map((candidate) => inspectCandidate(request, candidate, deadline));
+    const inspections = candidates.map((candidate) =>
+        inspectCandidate({ ...request, isWitness: witnesses.includes(candidate) }, candidate, deadline),
+    );
     // Wait until one candidate is usable, or all have failed.
     const usableOrRejected = inspections.map(async (inspection) =>
         "connection" in (await inspection) ? inspection : Promise.reject(new Error("unusable")),
@@ -169,8 +193,10 @@ function recordSkipped(request: CandidateRequest, candidate: SkippedCandidate, s
     skipped.push(candidate);
 }
 
+type InspectionRequest = CandidateRequest & Pick<ControllerRequest, "isWitness">;
+
 async function inspectCandidate(
-    request: CandidateRequest,
+    request: InspectionRequest,
     candidate: ControllerAddress,
     deadline: Deadline,
 ): Promise<CandidateResult> {
@@ -196,7 +222,7 @@ function skipTargetError(reason: string): NoEvidenceOfCluster {
 }
 
 async function connectCandidate(
-    request: CandidateRequest,
+    request: InspectionRequest,
     candidate: ControllerAddress,
     deadline: Deadline,
     onProbed: (facts: HostFacts) => void,
@@ -213,6 +239,7 @@ async function connectCandidate(
         controller: candidate,
         // If true, a recent inspection by another caller may be reused.
         isReadOnlyCaller: needsOnlyOneController(request),
+        isWitness: request.isWitness === true,
         deadline,
         inspectionTimeout,
     };

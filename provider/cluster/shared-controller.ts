@@ -8,7 +8,8 @@
  * 2. Queries to the API server and etcd return the cluster IDs and the etcd member ID (the "identity").
  *
  * A caller that changes the cluster needs current data, so it shares only an inspection that starts after its request.
- * A read-only caller may also reuse a recent inspection, or an inspection in progress.
+ * A read-only caller may also reuse a recent inspection, or an inspection in progress. A "witness" only confirms the
+ * helper's cluster, so it repeats the queries but may reuse a probe.
  */
 import type { HostView, ProbePaths } from "../adapters/host";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
@@ -48,6 +49,8 @@ export interface ControllerRequest {
     readonly paths: ProbePaths;
     /** The caller accepts a recent result from another caller's inspection. */
     readonly isReadOnlyCaller: boolean;
+    /** The caller needs only the controller's current identity, and accepts an earlier probe of its host. */
+    readonly isWitness?: boolean;
     /** Limits the whole wait, including the time until the inspection starts. */
     readonly deadline: Deadline;
     /** Milliseconds for the inspection itself. */
@@ -196,11 +199,11 @@ class SharedController {
     }
 
     /**
-     * A shortcut for read-only callers: queries the identity again, but reuses the cached probe. Returns undefined if a
+     * A shortcut for read-only callers and witnesses: queries the identity again, but reuses the cached probe. Returns undefined if a
      * full inspection is needed.
      */
     private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<SuccessfulInspection | undefined> {
-        if (!requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller)) return undefined;
+        if (!requests.every(({ isReadOnlyCaller, isWitness }) => isReadOnlyCaller || isWitness)) return undefined;
         const cached = this.findUsableInspection();
         if (cached === undefined || !isWithinAge(cached.probedAt, FACTS_MAX_AGE)) return undefined;
         const { sharedClients, description } = cached;
@@ -219,10 +222,12 @@ class SharedController {
     private async inspectFully(requests: readonly ControllerRequest[], deadline: Deadline): Promise<Inspection> {
         const queriedAt = performance.now();
         const host = this.connectedHost();
-        const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
         const isReadOnly = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller);
         const prefetching = this.prefetchFiles(host, deadline);
-        const probing = isReadOnly ? this.probeShared(runProbe) : runProbe();
+        // A refresh of this controller may share the probe, and needs all facts.
+        const probing = isReadOnly
+            ? this.probeShared(() => host.probe(this.paths, deadline))
+            : host.probe(this.paths, deadline, "peer");
         const facts = await probing.catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
             throw classifySshError(error);
@@ -247,10 +252,11 @@ class SharedController {
 
     /**
      * Prefetches the controller's credentials and configuration. Skipped while clients are open, because they can
-     * probably be reused.
+     * probably be reused, and if the host was no usable controller at the last inspection.
      */
     private async prefetchFiles(host: HostView, deadline: Deadline): ReturnType<typeof prefetchControllerFiles> {
-        const needsNewClients = this.sharedClients?.isClosedOrLost !== false;
+        const wasUnusable = this.latestInspection !== undefined && "error" in this.latestInspection;
+        const needsNewClients = !wasUnusable && this.sharedClients?.isClosedOrLost !== false;
         return needsNewClients ? prefetchControllerFiles(host, this.paths.dataDir, deadline, this.clients) : undefined;
     }
 

@@ -1,4 +1,5 @@
 import type { ProbePaths } from "../adapters/host";
+import type { ProbedFacts, ProbeScope } from "../adapters/host/probe";
 import type { Deadline } from "../basics/deadline";
 import type { HostFacts } from "../model/host";
 import type { HostContext } from "./operation";
@@ -12,6 +13,15 @@ export function reprobe(
     deadline: Deadline = scaledDeadline(COMMAND_SECONDS, host.inputs),
 ): Promise<HostFacts> {
     return host.target.probe(pathsOf(host), deadline);
+}
+
+/** Reads only one scope of the host's current facts. */
+export function reprobeScope<S extends ProbeScope>(
+    host: Host,
+    scope: S,
+    deadline: Deadline = scaledDeadline(COMMAND_SECONDS, host.inputs),
+): Promise<ProbedFacts[S]> {
+    return host.target.probe(pathsOf(host), deadline, scope);
 }
 
 /** The part of `reprobe` that is cheap enough to poll. */

@@ -12,6 +12,7 @@ import type { HostVolumes } from "./host-volumes";
 import type { MachineIdentity } from "./machine-guard";
 import type { ResetReport } from "./reset-report";
 import type { ExpectedContent } from "./root-shell";
+import type { ProbedFacts, ProbeScope } from "./probe";
 
 /**
  * Read-only access to one host over SSH. Commands are POSIX sh scripts from `scripts/`, run as root. Each is sent on
@@ -33,8 +34,8 @@ export interface HostView {
     /** Drops the pinned host key. Called when the node is dead and a different machine now has its address. */
     forgetHostKey(): void;
 
-    /** Inspects the operating system and the k0s installation in one round trip. */
-    probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts>;
+    /** Inspects the operating system and the k0s installation in one round trip. The default scope is "all". */
+    probe<S extends ProbeScope = "all">(paths: ProbePaths, deadline: Deadline, scope?: S): Promise<ProbedFacts[S]>;
     /** The probe's `status` alone, for polling: the whole probe takes CPU time from a k0s that is starting. */
     k0sStatus(paths: ProbePaths, deadline: Deadline): Promise<HostFacts["status"]>;
 

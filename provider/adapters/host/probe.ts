@@ -42,6 +42,42 @@ import { parseNextStart } from "./next-start";
 import { parseRedactedCommand, unescapeDoubleQuoted } from "./unit-command";
 import { compareMachineIds } from "../../model/membership/machine-id";
 
+type MachineFacts = Pick<
+    HostFacts,
+    | "machineId"
+    | "runsCloudInit"
+    | "bootId"
+    | "hostName"
+    | "addresses"
+    | "os"
+    | "arch"
+    | "cpus"
+    | "memoryMiB"
+    | "cgroupVersion"
+    | "diskFreeMiB"
+    | "clock"
+    | "selinux"
+    | "hasCloudInitFailed"
+    | "isCloudInitDegraded"
+    | "missingSelinuxTools"
+    | "lacksContainerPolicy"
+>;
+
+/** What each scope of the probe reads. A narrower scope leaves more CPU time to k0s, above all while it starts. */
+export interface ProbedFacts {
+    readonly all: HostFacts;
+    /**
+     * Identifies a host and its installation, but not their health. It omits the processes, the pod network and the
+     * token's source, does not validate k0s.yaml, and reads the binary's version only from a running k0s.
+     */
+    readonly peer: HostFacts;
+    readonly machine: MachineFacts & Pick<HostFacts, "address">;
+    readonly status: Pick<HostFacts, "machineId" | "status">;
+    readonly processes: Pick<HostFacts, "machineId" | "units" | "processes">;
+}
+
+export type ProbeScope = keyof ProbedFacts;
+
 /** The file that holds the `HostMarker`. This path survives `k0s reset`. */
 export const MARKER_PATH = "/etc/pulumi-mke/node.json";
 
@@ -68,41 +104,19 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     const record = ProbeRecord.parse(output, address);
     if (record.required("format") !== "1") throw record.malformedOutputError(`format ${record.required("format")}`);
     const nextStart = parseNextStart(record);
-    const [controller, worker] = (["controller", "worker"] as const).map((role) =>
-        parseUnitFacts(record, role, nextStart?.runningArgs),
-    );
     const status = parseK0sStatus(record);
-    const missingSelinuxTools = record.all("selinux-tool-missing");
     const publicAddresses = [...new Set(record.all("public-address"))];
     const dropIns = record.all("drop-in");
     const manifests = record.all("manifest");
-    const processes = record.all("process").map((line) => parseProcess(record, line));
     return deepPrintable({
         address,
-        machineId: record.required("machine-id"),
-        ...(record.optional("cloud-init") === "running" && { runsCloudInit: true }),
-        ...(record.optional("cloud-init") === "failed" && { hasCloudInitFailed: true }),
-        ...(record.optional("cloud-init") === "degraded" && { isCloudInitDegraded: true }),
-        ...omitUndefined({ bootId: record.optional("boot-id") || undefined }),
-        hostName: record.required("host-name"),
-        addresses: [...new Set(record.all("address"))],
+        ...parseMachineFacts(record),
         ...(publicAddresses.length > 0 && { publicAddresses }),
-        os: parseOsFacts(record),
-        arch: GO_ARCH[record.required("arch")] ?? record.required("arch"),
-        cpus: record.number("cpus"),
-        memoryMiB: Math.floor(record.number("memory-kib") / 1024),
-        cgroupVersion: parseCgroupVersion(record),
-        diskFreeMiB: Math.floor(record.number("disk-free-kib") / 1024),
-        clock: record.number("clock"),
-        selinux: record.oneOf("selinux", ["enforcing", "permissive", "disabled"]),
-        ...(missingSelinuxTools.length > 0 && { missingSelinuxTools }),
-        ...(record.optional("selinux-policy") === "missing" && { lacksContainerPolicy: true }),
         init: record.oneOf("init", ["systemd", "openrc", "other"]),
         binary: parseK0sBinary(record, status),
-        units: { controller, worker },
+        ...parseServiceFacts(record),
         ...omitUndefined({ nextStart }),
         status,
-        ...(processes.length > 0 && { processes }),
         isDaemonLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
         ca: parseCaFacts(record),
         data: parseDataFacts(record, dataDir, kubeletRootDir),
@@ -120,6 +134,60 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...(manifests.length > 0 && { manifests }),
         k0sctlLock: findActiveK0sctlLock(record),
     });
+}
+
+/** Parses the output of `scripts/probe.sh` for one scope. */
+export function parseScopedProbe<S extends ProbeScope>(
+    scope: S,
+    output: string,
+    address: string,
+    dataDir: string,
+    kubeletRootDir?: string,
+): ProbedFacts[S] {
+    const parsePart = <T>(parse: (record: ProbeRecord) => T): T & Pick<HostFacts, "machineId"> => {
+        const record = ProbeRecord.parse(output, address, ["end"]);
+        return deepPrintable({ machineId: record.required("machine-id"), ...parse(record) });
+    };
+    const parseAll = (): HostFacts => parseHostProbe(output, address, dataDir, kubeletRootDir);
+    const parsers: { [Scope in ProbeScope]: () => ProbedFacts[Scope] } = {
+        all: parseAll,
+        peer: parseAll,
+        machine: () => parsePart((record) => ({ address, ...parseMachineFacts(record) })),
+        status: () => parsePart((record) => ({ status: parseK0sStatus(record) })),
+        processes: () => parsePart(parseServiceFacts),
+    };
+    return parsers[scope]();
+}
+
+function parseMachineFacts(record: ProbeRecord): MachineFacts {
+    const missingSelinuxTools = record.all("selinux-tool-missing");
+    return {
+        machineId: record.required("machine-id"),
+        ...(record.optional("cloud-init") === "running" && { runsCloudInit: true }),
+        ...(record.optional("cloud-init") === "failed" && { hasCloudInitFailed: true }),
+        ...(record.optional("cloud-init") === "degraded" && { isCloudInitDegraded: true }),
+        ...omitUndefined({ bootId: record.optional("boot-id") || undefined }),
+        hostName: record.required("host-name"),
+        addresses: [...new Set(record.all("address"))],
+        os: parseOsFacts(record),
+        arch: GO_ARCH[record.required("arch")] ?? record.required("arch"),
+        cpus: record.number("cpus"),
+        memoryMiB: Math.floor(record.number("memory-kib") / 1024),
+        cgroupVersion: parseCgroupVersion(record),
+        diskFreeMiB: Math.floor(record.number("disk-free-kib") / 1024),
+        clock: record.number("clock"),
+        selinux: record.oneOf("selinux", ["enforcing", "permissive", "disabled"]),
+        ...(missingSelinuxTools.length > 0 && { missingSelinuxTools }),
+        ...(record.optional("selinux-policy") === "missing" && { lacksContainerPolicy: true }),
+    };
+}
+
+function parseServiceFacts(record: ProbeRecord): Pick<HostFacts, "units" | "processes"> {
+    const [controller, worker] = (["controller", "worker"] as const).map((role) =>
+        parseUnitFacts(record, role, parseNextStart(record)?.runningArgs),
+    );
+    const processes = record.all("process").map((line) => parseProcess(record, line));
+    return { units: { controller, worker }, ...(processes.length > 0 && { processes }) };
 }
 
 function parseProcess(record: ProbeRecord, line: string): SupervisedProcess {
@@ -225,12 +293,6 @@ function parseUnitFacts(
     const args = commandLine === "" ? runningArgs : parseRedactedCommand(commandLine);
     const [, enabled, activeState = "", subState = "", restarts] = parts;
     return { enabled: enabled === "yes", activeState, subState, restarts: Number(restarts), args };
-}
-
-/** Parses the output of `scripts/probe.sh` with `ONLY_STATUS`. */
-export function parseStatusProbe(output: string, address: string): Pick<HostFacts, "machineId" | "status"> {
-    const record = ProbeRecord.parse(output, address, ["end"]);
-    return { machineId: record.required("machine-id"), status: parseK0sStatus(record) };
 }
 
 /** Parses the result of `k0s status`. If k0s gave no usable response, the key `status-silent` holds the reason. */

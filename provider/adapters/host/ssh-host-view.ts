@@ -3,7 +3,7 @@ import type { Duplex, Readable } from "node:stream";
 import { Deadline } from "../../basics/deadline";
 import { CommandError, InputError, isFailure, MAY_PASS, messageOf, TunnelError, UNOBSERVED } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
-import { MARKER_PATH, parseHostProbe, parseStatusProbe } from "./probe";
+import { MARKER_PATH, parseScopedProbe, type ProbedFacts, type ProbeScope } from "./probe";
 import type { NodeKind } from "../../model/inputs";
 import type { Listener } from "../../model/checks/kubelet-start";
 import { parseJsonObject, type RawObject } from "../../model/raw-object";
@@ -60,22 +60,20 @@ export abstract class SshHostView implements HostView {
         this.endpoint.clearPinnedFingerprint();
     }
 
-    async probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts> {
-        const output = await this.runProbe(paths, {}, deadline);
-        const facts = parseHostProbe(output, this.address, paths.dataDir, paths.kubeletRootDir);
+    async probe<S extends ProbeScope = "all">(
+        paths: ProbePaths,
+        deadline: Deadline,
+        scope = "all" as S,
+    ): Promise<ProbedFacts[S]> {
+        const values = { ...directoryVariables(paths), K0S: paths.k0sPath, MARKER: MARKER_PATH, SCOPE: scope };
+        const output = await this.runScript("probe", values, "probing", deadline, "the host probe failed");
+        const facts = parseScopedProbe(scope, output.toString(), this.address, paths.dataDir, paths.kubeletRootDir);
         this.requireSameMachine(facts);
         return { ...facts, hostKey: await this.hostKeyFingerprint(deadline) };
     }
 
     async k0sStatus(paths: ProbePaths, deadline: Deadline): Promise<HostFacts["status"]> {
-        const facts = parseStatusProbe(await this.runProbe(paths, { ONLY_STATUS: "yes" }, deadline), this.address);
-        this.requireSameMachine(facts);
-        return facts.status;
-    }
-
-    private async runProbe(paths: ProbePaths, options: ScriptVariables, deadline: Deadline): Promise<string> {
-        const values = { ...directoryVariables(paths), K0S: paths.k0sPath, MARKER: MARKER_PATH, ...options };
-        return (await this.runScript("probe", values, "probing", deadline, "the host probe failed")).toString();
+        return (await this.probe(paths, deadline, "status")).status;
     }
 
     readFile(path: string, deadline: Deadline): Promise<Buffer | undefined> {

@@ -21,7 +21,10 @@ const UNHEALTHY_MEMBER_SECONDS = 5;
 
 type Origin = Pick<Operation, "inputs" | "cluster" | "clusterFacts" | "log">;
 
-/** Returns undefined if the host is unreachable, or does not prove to be this member of this cluster. */
+/**
+ * Returns undefined if the host is unreachable, or does not prove to be this member of this cluster. The facts have the
+ * probe's scope "peer".
+ */
 export async function openMemberHost(
     run: Run,
     origin: Origin,
@@ -44,7 +47,7 @@ export async function openMemberHost(
     const node = { inputs, state: stored ?? { hostKey: pinnedKeyAt(run, host) } };
     const target = isHelper ? helperController : openTarget(node);
     const seconds = isHealthy ? shortTimeoutSeconds(inputs) : UNHEALTHY_MEMBER_SECONDS;
-    const probe = (): Promise<HostFacts> => probeTarget(target, node, seconds);
+    const probe = (): Promise<HostFacts> => probeTarget(target, node, seconds, "peer");
     const facts = await bestEffort(waits && isHealthy ? retrying(probe, { waits: "always" }) : probe());
     if (facts === undefined || facts.ca.pki !== helper.caFingerprint) return undefined;
     if (!isHelper && !haveCommonAddress(addressesOf(facts), member.peerHosts)) return undefined;

@@ -128,7 +128,7 @@ async function readWorkerApiServer(
     if (deadline.expired) return undefined;
     const worker = { inputs: run.storedInputs(state), state };
     const host = openTarget(worker);
-    const facts = await host.probe(expectedPaths(worker), deadline);
+    const facts = await host.probe(expectedPaths(worker), deadline, "peer");
     const url = compareMachineIds(facts.machineId, state.machineId) === "other" ? undefined : apiServerInUse(facts);
     if (url === undefined) return undefined;
     const [addresses] = Object.values(await resolveServers(host, [url], deadline));

@@ -31,9 +31,10 @@ export function probeTarget(
     target: HostView,
     node: NodeToProbe,
     seconds = node.inputs.timeouts.connect,
+    scope: "all" | "peer" = "all",
 ): Promise<HostFacts> {
     const probe = async (deadline: Deadline): Promise<HostFacts> =>
-        reprobeWithActualPaths(target, node, await target.probe(expectedPaths(node), deadline), deadline);
+        reprobeWithActualPaths(target, node, await target.probe(expectedPaths(node), deadline, scope), deadline);
     return withProgressLog(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
 }
 

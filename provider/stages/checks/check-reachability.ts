@@ -184,7 +184,7 @@ async function filterReachableMembers(
                 await host.exists(inputs.dataDir, deadline.within(LOGIN_TIMEOUT));
                 return [host];
             }
-            const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT));
+            const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT), "machine");
             return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
         } catch (error) {
             if (!isFailure(error, UNOBSERVED)) throw error;

@@ -7,7 +7,7 @@ import type { HostFacts } from "../../model/host";
 import type { InstallContext, HostContext } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
-import { reprobe } from "../reprobe";
+import { reprobeScope } from "../reprobe";
 import { hostRefusal } from "../refusal";
 
 /**
@@ -79,7 +79,7 @@ export async function measureHostClock(
 ): Promise<{ readonly host: HostFacts; readonly clockReading?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
     const beforeProbe = kube.now();
-    const { clock } = await reprobe({ target, inputs }, deadline);
+    const { clock } = await reprobeScope({ target, inputs }, "machine", deadline);
     return {
         host: { ...hostFacts, clock },
         clockReading: { beforeProbe, afterProbe: kube.now(), cluster: clusterFacts },

@@ -1,7 +1,7 @@
 import { adviceText, RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
-import { reprobe } from "../reprobe";
+import { reprobeScope } from "../reprobe";
 
 /**
  * Rechecks the etcd cluster ID before a host is reset. While the controller was being drained and removed from etcd, it
@@ -10,7 +10,7 @@ import { reprobe } from "../reprobe";
  */
 export async function verifySameEtcdCluster(operation: HostOperation): Promise<void> {
     const { helperControllerFacts } = operation.cluster;
-    const { data, units } = await reprobe(operation);
+    const { data, units } = await reprobeScope(operation, "peer");
     const { etcdIds } = data;
     // Stopping the service is how the user confirms that the data is not needed.
     const isRunning = units.controller?.activeState !== "inactive";

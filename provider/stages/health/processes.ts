@@ -14,7 +14,7 @@ import type { HostOperation, Operation } from "../operation";
 import { onlyIf, stage, withWarning, type Outcome } from "../stage";
 import { commandDeadline } from "../timing";
 import { sampleUntilLasting } from "../lasting";
-import { reprobe } from "../reprobe";
+import { reprobe, reprobeScope } from "../reprobe";
 
 const STAGE = "checking the controller's processes";
 /** Milliseconds. k0s starts these processes within seconds of its API server, which is ready by now. */
@@ -32,7 +32,7 @@ export const waitForProcesses = onlyIf(
         async (controller: Controller, stageDeadline: Deadline) => {
             const deadline = stageDeadline.within(START_TIMEOUT);
             const poll = async (): Promise<PollResult<Outcome>> => {
-                const failing = findFailingProcesses(await reprobe(controller));
+                const failing = findFailingProcesses(await reprobeScope(controller, "processes"));
                 if (failing.length === 0) return { done: undefined };
                 if (deadline.expired && isHealthWaived(controller))
                     return { done: withWarning(failing.map(describeFailingProcess).join("; ")) };

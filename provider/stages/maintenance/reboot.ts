@@ -4,7 +4,7 @@ import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { requireStillStartable } from "../service/require-startable";
-import { reprobe } from "../reprobe";
+import { reprobeScope } from "../reprobe";
 import { hostRefusal } from "../refusal";
 
 const CHECK_STAGE = "checking whether a reboot is required";
@@ -79,7 +79,7 @@ async function checkBoot(
     { target, inputs, hostFacts }: HostOperation,
     deadline: Deadline,
 ): Promise<PollResult<string>> {
-    const { bootId } = await reprobe({ target, inputs }, deadline);
+    const { bootId } = await reprobeScope({ target, inputs }, "machine", deadline);
     if (bootId === undefined || bootId === hostFacts.bootId) return { pendingReason: "the host has not gone down yet" };
     return { done: `boot ID ${bootId}` };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { parseHostProbe } from "../../../provider/adapters/host/probe";
+import { parseHostProbe, parseScopedProbe } from "../../../provider/adapters/host/probe";
 import { findDifferingFlags } from "../../../provider/decide/declared/flags";
 import { findStartProblems } from "../../../provider/decide/host/next-start";
 import { describeWithBothToolsets, runStepsInNamespace } from "../../world/support/namespace";
@@ -219,4 +219,59 @@ until [ /proc/$!/exe -ef ${K0S} ]; do :; done; printf '${STATUS}' $! >/run/statu
             ],
         );
     }).timeout("1m");
+});
+
+describeWithBothToolsets("the probe's scopes", () => {
+    const SCOPES = ["all", "peer", "machine", "processes"] as const;
+
+    /** Returns a function that gives a scope's facts, and the subcommands of k0s that its probe ran. */
+    function probeEachScope(setup: string) {
+        const steps = SCOPES.flatMap((SCOPE) => [
+            ["probe", { ...PROBE[1], SCOPE }] as const,
+            "cat /run/ran; : >/run/ran",
+        ]);
+        const [, ...results] = runStepsInNamespace([`${RUNNING}\n${SYSTEMD}\n${setup}`, ...steps]);
+        return <S extends (typeof SCOPES)[number]>(scope: S) => {
+            const [probe, ran] = results.slice(2 * SCOPES.indexOf(scope));
+            assert.equal(probe?.exitCode, 0, probe?.stderr);
+            return {
+                ...parseScopedProbe(scope, probe.stdout, "c1", "/var/lib/k0s"),
+                ran: ran?.stdout.match(/\w+/g) ?? [],
+            };
+        };
+    }
+
+    it("agree with the whole probe of a running controller, and do not start k0s", () => {
+        const probe = probeEachScope(`started; touch ${CONFIG}
+            for name in kube-apiserver kube-scheduler k0s-control-api; do echo $pid >/run/k0s/$name.pid; done
+            touch -d '2020-01-01 00:00:00' /run/k0s/kube-scheduler.pid`);
+        const [all, peer, machine, processes] = [probe("all"), probe("peer"), probe("machine"), probe("processes")];
+        assert.deepEqual([all.ran, peer.ran, machine.ran, processes.ran], [["validate"], [], [], []]);
+        assert.deepEqual(
+            [peer.status, peer.units, peer.binary, peer.data],
+            [all.status, all.units, all.binary, all.data],
+        );
+        assert.deepEqual([machine.hostName, machine.bootId, processes.units], [all.hostName, all.bootId, all.units]);
+        for (const facts of [all, processes])
+            assert.deepEqual(
+                facts.processes?.map(
+                    ({ name, state, ageSeconds }) => `${name} ${state} ${ageSeconds > 3600 ? "old" : "new"}`,
+                ),
+                [
+                    "kube-controller-manager exited new",
+                    "kube-scheduler running old",
+                    "konnectivity exited new",
+                    "k0s-control-api running new",
+                ],
+            );
+    });
+
+    it("read the version of a controller that does not respond once, and only in the whole probe", () => {
+        const probe = probeEachScope("");
+        assert.deepEqual(
+            SCOPES.map((scope) => probe(scope).ran),
+            [["version", "validate"], [], [], []],
+        );
+        assert.deepEqual([probe("all").binary?.version, probe("peer").binary?.version], ["v1.36.3+k0s.2", undefined]);
+    });
 });

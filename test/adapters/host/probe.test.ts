@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { decodeResult, encodeScript } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
-import { caFingerprint, parseHostProbe, parseStatusProbe } from "../../../provider/adapters/host/probe";
+import { caFingerprint, parseHostProbe, parseScopedProbe } from "../../../provider/adapters/host/probe";
 import type { HostFacts } from "../../../provider/model/host";
 import { splitCommandLine } from "../../../provider/adapters/host/unit-command";
 import { runStepsInNamespace } from "../../world/support/namespace";
@@ -245,8 +245,11 @@ describe("the host probe, run on this machine", () => {
             assert.equal(facts.apiServer, "https://10.0.0.1:6443");
             assert.deepEqual(facts.marker, MARKER);
             assert.deepEqual(facts.binary, { path: join(directory, "k0s"), version: "v1.36.3+k0s.2" });
-            const output = runProbe(shell, args, undefined, { ONLY_STATUS: "yes" });
-            assert.deepEqual(parseStatusProbe(output, "here"), { machineId: facts.machineId, status: facts.status });
+            const output = runProbe(shell, args, undefined, { SCOPE: "status" });
+            assert.deepEqual(parseScopedProbe("status", output, "here", ""), {
+                machineId: facts.machineId,
+                status: facts.status,
+            });
             assert.doesNotMatch(output, /^(binary|marker|cpus)/m);
             assert.ok(facts.cpus >= 1 && facts.diskFreeMiB > 0 && facts.os.id !== "");
             assert.ok(!inspect(facts, { depth: null }).includes("c2VjcmV0"));

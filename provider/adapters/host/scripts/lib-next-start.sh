@@ -88,8 +88,8 @@ check_binary() {
         [ -x "$service_program" ] || fault binary-mode "$service_program"
         return 0
     fi
-    version=$(limited 20 "$service_program" version 2>/dev/null </dev/null) || version=''
-    emit start-version "${version%%[[:space:]]*}"
+    read_version "$service_program"
+    emit start-version "$version"
     [ -z "$version" ] || validator=$service_program
 }
 
@@ -104,7 +104,7 @@ check_config() {
         [ "${times%"$NEWLINE"*}" -ge "${times#*"$NEWLINE"}" ] || return 0
         emit start-config-newer yes
     fi
-    [ -n "$validator" ] || return 0
+    [ -n "$validator" ] && [ "$SCOPE" = all ] || return 0
     rejects_config || return 0
     # The file may need k0s's feature gates, as IPv6 does. They come second, because k0s 1.34 cannot validate with that flag.
     # The command may also have the gates of a Kubernetes component, which k0s rejects.
@@ -153,19 +153,24 @@ check_token_source() {
     done 2>/dev/null
 }
 
-next_start() {
+running_unit() {
     [ -n "$unit" ] || return 0
     NEWLINE='
 '
     find_pid
     [ -z "$pid" ] || emit start-pid "$pid"
     check_unit
+}
+
+next_start() {
+    [ -n "$unit" ] || return 0
+    running_unit
     check_unit_references
     validator=${pid:+/proc/$pid/exe}
     # A k0s whose process is hidden cannot be compared with its binary.
-    if [ -n "$pid" ] || [ "$answered" = no ]; then check_binary; fi
+    if [ -n "$pid" ] || [ "$answered/$SCOPE" = no/all ]; then check_binary; fi
     [ "$unit" = controller ] || return 0
     check_config
     check_keys
-    check_token_source
+    [ "$SCOPE" != all ] || check_token_source
 }

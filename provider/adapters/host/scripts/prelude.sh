@@ -62,23 +62,25 @@ without_secrets() {
     grep -a -v -i -E '[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer '
 }
 
-# Uses shell builtins where possible, because most scripts call it.
-first_line() {
+# read_first_line FILE: sets line. Starts no process where possible, because most scripts call it.
+read_first_line() {
     line=''
     if [ -r "$1" ]; then IFS= read -r line <"$1" 2>/dev/null || true; fi
-    case $line in
-    *[[:cntrl:]]*) printf '%s' "$line" | tr -d '[:cntrl:]' ;;
-    *) printf '%s' "$line" ;;
-    esac
+    case $line in *[[:cntrl:]]*) line=$(printf '%s' "$line" | tr -d '[:cntrl:]') ;; esac
+}
+
+first_line() {
+    read_first_line "$1"
+    printf '%s' "$line"
 }
 
 # Prints nothing if the machine has no ID.
 machine_id() {
     for file in /etc/machine-id /var/lib/dbus/machine-id; do
-        id=$(first_line "$file")
-        [ -z "$id" ] || break
+        read_first_line "$file"
+        [ -z "$line" ] || break
     done
-    printf '%s' "$id"
+    printf '%s' "$line"
 }
 
 # token_in MARKER: prints the marker's token, if any. The pattern cannot match inside a JSON string, whose quotes are escaped.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER,
-#      ONLY_STATUS (optional; yes = print only the machine ID, the services and the status)
+#      SCOPE (all, peer, machine, status or processes; see `ProbedFacts` in adapters/host/probe.ts)
 # out: `key<TAB>value` lines, parsed by adapters/host/probe.ts. Keys that end in -b64 have base64 values. A missing file
 #      produces no line, and an unreadable file an empty value. The last line is `end`.
 #
@@ -11,6 +11,14 @@
 
 emit() {
     printf '%s\t%s\n' "$1" "$2"
+}
+
+# emit_output KEY COMMAND...: prints the command's output, which has no newline, without the cost of a subshell.
+emit_output() {
+    printf '%s\t' "$1"
+    shift
+    "$@" || true
+    echo
 }
 
 # emit_encoded KEY: prints standard input as a base64 value.
@@ -35,7 +43,7 @@ addresses() {
         ip -o addr show 2>/dev/null | while read -r _ name family address _; do
             case "$name $family" in
             'lo '*) ;;
-            *' inet' | *' inet6') printf '%s\n' "${address%%/*}" ;;
+            *' inet' | *' inet6') emit address "${address%%/*}" ;;
             esac
         done
     elif have ifconfig; then
@@ -43,10 +51,10 @@ addresses() {
             /^[^ \t]/ { name = $1; sub(/:$/, "", name) }
             name != "lo" && ($1 == "inet" || $1 == "inet6") {
                 address = $2 == "addr:" ? $3 : $2
-                sub(/^addr:/, "", address); sub(/\/.*/, "", address); print address
+                sub(/^addr:/, "", address); sub(/\/.*/, "", address); print "address\t" address
             }'
     else
-        hostname -I 2>/dev/null | tr ' ' '\n' | sed '/^$/d' || true
+        for address in $(hostname -I 2>/dev/null); do emit address "$address"; done
     fi
 }
 
@@ -79,11 +87,14 @@ memory_kib() {
 }
 
 selinux() {
-    case $(first_line /sys/fs/selinux/enforce) in
-    1) printf enforcing ;;
-    0) printf permissive ;;
-    *) printf disabled ;;
+    read_first_line /sys/fs/selinux/enforce
+    case $line in
+    1) emit selinux enforcing ;;
+    0) emit selinux permissive ;;
+    *) emit selinux disabled && return 0 ;;
     esac
+    for tool in semanage restorecon; do have "$tool" || emit selinux-tool-missing "$tool"; done
+    container_policy
 }
 
 # container-selinux adds its types to the policy's file contexts. grep exits with 2 if it cannot tell.
@@ -104,9 +115,9 @@ init_system() {
 }
 
 machine() {
-    emit boot-id "$(first_line /proc/sys/kernel/random/boot_id)"
-    emit host-name "$(first_line /proc/sys/kernel/hostname)"
-    addresses | while IFS= read -r address; do emit address "$address"; done
+    emit_output boot-id first_line /proc/sys/kernel/random/boot_id
+    emit_output host-name first_line /proc/sys/kernel/hostname
+    addresses
     if [ -e /etc/os-release ]; then
         emit_file os-release-b64 /etc/os-release
     else
@@ -117,22 +128,16 @@ machine() {
     elif [ -r /run/cloud-init/result.json ] && tr -d ' \n' </run/cloud-init/result.json | grep -q '"errors":\["'; then
         emit cloud-init failed
     # The recoverable errors are listed by log level. Deprecation notices are harmless.
-    elif grep -Eqs '"(WARNING|ERROR|CRITICAL)": *\[' /run/cloud-init/status.json; then
+    elif [ -e /run/cloud-init/status.json ] && grep -Eqs '"(WARNING|ERROR|CRITICAL)": *\[' /run/cloud-init/status.json; then
         emit cloud-init degraded
     fi
     emit arch "$(uname -m)"
     emit cpus "$(cpus)"
-    emit memory-kib "$(memory_kib)"
-    emit cgroup "$(cgroup_version)"
-    emit disk-free-kib "$(disk_free_kib "$DATA_DIR")"
+    emit_output memory-kib memory_kib
+    emit_output cgroup cgroup_version
+    emit_output disk-free-kib disk_free_kib "$DATA_DIR"
     emit clock "$(date +%s)"
-    selinux_mode=$(selinux)
-    emit selinux "$selinux_mode"
-    for tool in semanage restorecon; do
-        [ "$selinux_mode" = disabled ] || have "$tool" || emit selinux-tool-missing "$tool"
-    done
-    [ "$selinux_mode" = disabled ] || container_policy
-    emit init "$(init_system)"
+    selinux
 }
 
 # A sed script that parses a service's last command line into `<field> <value>` lines: token, socket, config, program
@@ -335,12 +340,21 @@ find_program() {
     program=
 }
 
+# read_version BINARY: sets version, or clears it if the binary does not run. Starts the same binary only once.
+read_version() {
+    [ "$1" != "$versioned_binary" ] || return 0
+    versioned_binary=$1
+    version=$(limited 20 "$1" version 2>/dev/null </dev/null) || version=''
+    version=${version%%[[:space:]]*}
+}
+
 # Skips `k0s version` if the service runs this binary and its status has already reported the version.
 binary() {
     [ -n "$program" ] || return 0
     emit binary-path "$program"
     if [ "$answered" = yes ] && [ "$program" = "$service_program" ]; then return 0; fi
-    emit binary-version "$(limited 20 "$program" version 2>/dev/null | head -n 1 | tr -d '\t')"
+    [ "$SCOPE" != all ] || read_version "$program"
+    emit binary-version "$version"
 }
 
 # read_kubeconfig FILE: sets server and authority to their first values in the file.
@@ -421,7 +435,7 @@ token() {
 environment() {
     [ -r "$1" ] || return 0
     for file in /etc/systemd/system/k0s*.service.d/pulumi-mke.conf /etc/conf.d/k0scontroller /etc/conf.d/k0sworker; do
-        if grep -q -s -F "$1" "$file"; then
+        if [ -f "$file" ] && grep -q -s -F "$1" "$file"; then
             emit environment "$(sha256_of "$1")"
             return 0
         fi
@@ -489,8 +503,10 @@ public_addresses() {
 # supervised NAME [HEALTH_URL]: k0s writes the PID file when it starts the process, and deletes it when the process exits.
 # A port that refuses the connection is no fault, because the process may be configured to use another one.
 supervised() {
-    pid=$(first_line "/run/k0s/$1.pid" 2>/dev/null) || pid=''
-    if [ -z "$pid" ] || [ ! -d "/proc/$pid" ] || ! started=$(stat -c %Y "/run/k0s/$1.pid" 2>/dev/null); then
+    read_first_line "/run/k0s/$1.pid" 2>/dev/null
+    started=${start_times#*"/run/k0s/$1.pid "}
+    started=${started%%[!0-9]*}
+    if [ -z "$line" ] || [ ! -d "/proc/$line" ] || [ -z "$started" ]; then
         emit process "$1 exited 0"
         return 0
     fi
@@ -501,16 +517,19 @@ supervised() {
             response="exit $?"
         case $response in 5?? | 'exit 28') health=unhealthy ;; esac
     fi
-    emit process "$1 $health $(($(date +%s) - started))"
+    emit process "$1 $health $((now - started))"
 }
 
 controller_processes() {
     [ "$answered" = yes ] && [ -e /run/k0s/kube-apiserver.pid ] || return 0
+    start_times=$(stat -c '%n %Y' /run/k0s/*.pid 2>/dev/null) || true
+    now=$(date +%s)
     supervised kube-controller-manager https://127.0.0.1:10257/healthz
     supervised kube-scheduler https://127.0.0.1:10259/healthz
     supervised konnectivity http://localhost:8092/healthz
     supervised k0s-control-api
     # The configuration of an earlier start stays when control plane load balancing is disabled.
+    [ -e /run/k0s/keepalived.conf ] || return 0
     [ -z "$(find /run/k0s/keepalived.conf -newer /run/k0s/k0s.yaml 2>/dev/null)" ] || supervised keepalived
 }
 
@@ -522,37 +541,45 @@ k0sctl_lock() {
     done
 }
 
-data=$(true_path "$DATA_DIR")
+services() {
+    units
+    find_program
+    status
+    deleted_init_script
+}
+
+installation() {
+    data=$(true_path "$DATA_DIR")
+    binary
+    next_start
+    if run_lock_held; then emit run-lock held; else emit run-lock free; fi
+    kubelet
+    data
+    token
+    emit_file marker-b64 "$MARKER"
+    environment "${MARKER%/*}/k0s.env"
+    program_files "$MARKER"
+    containerd_drop_ins
+    manifests
+    public_addresses
+    k0sctl_lock
+}
+
 token_file=/etc/k0s/k0stoken
 config_file=/etc/k0s/k0s.yaml
 status_socket=/run/k0s/status.sock
-service_program='' names_config=no unit='' unit_load=''
+service_program='' names_config=no unit='' unit_load='' version='' versioned_binary=''
 answered=no
 
 emit format 1
-emit machine-id "$(machine_id)"
-[ "${ONLY_STATUS-}" = yes ] || machine
-units
-find_program
-status
-if [ "${ONLY_STATUS-}" = yes ]; then
-    emit end ''
-    exit 0
-fi
-deleted_init_script
-controller_processes
-binary
-next_start
-if run_lock_held; then emit run-lock held; else emit run-lock free; fi
-kubelet
-data
-token
-emit_file marker-b64 "$MARKER"
-environment "${MARKER%/*}/k0s.env"
-program_files "$MARKER"
-pod_network
-containerd_drop_ins
-manifests
-public_addresses
-k0sctl_lock
+emit_output machine-id machine_id
+emit_output init init_system
+case ${SCOPE:=all} in
+all) parts='machine services controller_processes installation pod_network' ;;
+peer) parts='machine services installation' ;;
+machine) parts=machine ;;
+status) parts=services ;;
+processes) parts='services controller_processes running_unit' ;;
+esac
+for part in $parts; do "$part"; done
 emit end ''

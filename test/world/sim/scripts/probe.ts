@@ -20,6 +20,15 @@ const K0SCTL_LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
 const ENVIRONMENT_FILE = "/etc/pulumi-mke/k0s.env";
 const ARBITRARY_OWNER_ID = 7;
 
+/** The keys that the probe's narrower scopes print. */
+const SCOPE_KEYS: Readonly<Record<string, RegExp>> = {
+    peer: /^(?!process$|router-|start-token)/,
+    machine:
+        /^(boot-id|host-name|address|os-release-b64|cloud-init|arch|cpus|memory-kib|cgroup|disk-free-kib|clock|selinux.*)$/,
+    status: /^(unit|status)-/,
+    processes: /^(unit|status)-|^(process|running-command-b64)$/,
+};
+
 /** Each fact is printed as a line `<key>\t<value>`. An array gives one line per item, and undefined gives no line. */
 export type Facts = Record<string, FactValue | readonly FactValue[]>;
 type FactValue = string | number | undefined;
@@ -60,14 +69,26 @@ export const probe: ScriptHandler = (host, args) => {
         "k0sctl-lock": K0SCTL_LOCK_FILES.map((path) => files.text(path)?.trim()),
         end: "",
     };
+    // An earlier release has `ONLY_STATUS` instead.
+    const scope = args.all["SCOPE"] ?? (args.all["ONLY_STATUS"] === "yes" ? "status" : "all");
+    if (scope === "peer") omitHealth(facts);
     const isPrinted = (key: string) =>
-        args.all["ONLY_STATUS"] !== "yes" || /^(format|machine-id|end)$|^(unit|status)-/.test(key);
+        /^(format|machine-id|init|end)$/.test(key) || (SCOPE_KEYS[scope]?.test(key) ?? true);
     return Object.entries(facts)
         .filter(([key]) => isPrinted(key))
         .flatMap(([key, values]) =>
             [values].flat().flatMap((value) => (value === undefined ? [] : [`${key}\t${value}`])),
         );
 };
+
+/** Removes the facts for which the scope `peer` would have to start k0s. */
+function omitHealth(facts: Facts): void {
+    if (facts["binary-version"] !== undefined) facts["binary-version"] = "";
+    const isResponding = facts["status-silent"] === undefined;
+    if (!isResponding) facts["start-version"] = undefined;
+    const unchecked = isResponding ? /^config-invalid/ : /^(config-invalid|binary-)/;
+    facts["start-fault"] = [facts["start-fault"]].flat().filter((fault) => !unchecked.test(String(fault)));
+}
 
 function listManifests({ files }: SimHost, dataDir: string): string[] {
     const directory = `${dataDir}/manifests`;
