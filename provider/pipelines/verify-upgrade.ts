@@ -7,6 +7,7 @@ import { Deadline } from "../basics/deadline";
 import { withEarlyTimeout } from "../basics/early-timeout";
 import { reasonOf, recover } from "../basics/errors";
 import type { Fallback } from "../decide/rollout/plan-node-update";
+import { failsWithRunningEtcd } from "../decide/settings/write-watch";
 import { withRollbackLock } from "../lock/rollback-lock";
 import { HEALTH_CHECK } from "../model/checks/health";
 import { extendLockLease } from "../stages/hold-lock";
@@ -48,6 +49,8 @@ async function fallBackOnFailure(
     const isEvictionNear = async (): Promise<boolean> =>
         (isLate ||= hasLimit && limit.expired && (await bestEffort(cluster.kube.node(nodeName)))?.ready === false);
     await recover(withEarlyTimeout(isEvictionNear, run), ["timeout", "command-failed"], async (error) => {
+        // k0s runs, and new encryption keys explain the failure. They have a rollback of their own.
+        if (progress.keyChange !== undefined && failsWithRunningEtcd(progress.writeWatch)) throw error;
         const outcome = await recover(
             restorePreviousBinary(withRollbackLock(operation), fallback, update),
             "any",
