@@ -22,7 +22,7 @@ import { connectToFirstUsable, type CandidateResult } from "./first-usable";
 import { failFastIfHostLost } from "./lost-hosts";
 import { type SkippedCandidate, toSkippedCandidate } from "./no-helper";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
-import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
+import { AwayError, type ControllerRequest, findController, type HostOpener, wasUsable } from "./shared-controller";
 import { DATA_DIR, DEFAULT_K0S_PATH } from "../model/machine/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
@@ -57,8 +57,6 @@ export interface CandidateRequest {
     readonly openHost: HostOpener;
     /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
     readonly unresponsiveHosts?: UnresponsiveHosts;
-    /** The controllers that have been helpers in this run. */
-    readonly reachedHosts?: ReadonlySet<string>;
     readonly log: Log;
     /** Where to look for k0s's data directory and binary on a candidate, unless k0s reports other paths. */
     readonly dataDir?: string;
@@ -76,11 +74,11 @@ export async function findHelperAmong(
     candidates: readonly ControllerAddress[],
     skipped: SkippedCandidate[],
     deadline: Deadline,
+    witnesses = listWitnesses(request, candidates),
 ): Promise<ClusterConnection | undefined> {
     if (needsOnlyOneController(request)) {
         return findFirstUsableHelper(request, candidates, skipped, deadline);
     }
-    const witnesses = listWitnesses(request, candidates);
     const results = await inspectAll(request, candidates, witnesses, deadline);
     const connections = results.filter((result) => "connection" in result).map((result) => result.connection);
     const connection = await requireSameCluster(
@@ -90,7 +88,7 @@ export async function findHelperAmong(
     if (witnesses.some(({ host }) => host === connection?.helperController.address)) {
         // The expected helper is unusable, and a witness's host facts may be too old for a helper.
         connection?.close();
-        return findHelperAmong({ ...request, reachedHosts: new Set() }, candidates, skipped, deadline);
+        return findHelperAmong(request, candidates, skipped, deadline, []);
     }
     // Only the candidates listed before the helper count as skipped. If such a candidate was usable,
     // `requireSameCluster` passed over it because it is the target under another address.
@@ -101,15 +99,23 @@ export async function findHelperAmong(
     return connection;
 }
 
-/** The candidates after the first one that has already been a helper, and so will probably be the helper again. */
+/** The candidates after the first one that was usable at its last inspection, and so will probably be the helper. */
 function listWitnesses(
-    { reachedHosts, target, unresponsiveHosts }: CandidateRequest,
+    request: CandidateRequest,
     candidates: readonly ControllerAddress[],
 ): readonly ControllerAddress[] {
+    const { target, unresponsiveHosts, openHost, clients } = request;
     const index = candidates.findIndex(
-        ({ host }) => host !== target && reachedHosts?.has(host) === true && unresponsiveHosts?.has(host) !== true,
+        (controller) =>
+            controller.host !== target &&
+            unresponsiveHosts?.has(controller.host) !== true &&
+            wasUsable({ controller, paths: pathsOf(request) }, openHost, clients),
     );
     return index === -1 ? [] : candidates.slice(index + 1);
+}
+
+function pathsOf({ dataDir = DATA_DIR, k0sPath = DEFAULT_K0S_PATH }: CandidateRequest): ControllerRequest["paths"] {
+    return { dataDir, k0sPath };
 }
 
 function needsOnlyOneController({ isReadOnlyCaller, expectedCluster }: CandidateRequest): boolean {
@@ -255,7 +261,7 @@ export async function connectAndCheckPins(
     controllerRequest: Omit<ControllerRequest, "paths">,
     checkFacts: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
-    const { dataDir = DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
+    const { openHost, clients } = request;
     const { host } = controllerRequest.controller;
     const probedController = await failFastIfHostLost(
         // Passing undefined gives the target the full timeout, even if it was declared lost.
@@ -263,7 +269,7 @@ export async function connectAndCheckPins(
         host,
         async () => {
             const controller = await findController(
-                { ...controllerRequest, paths: { dataDir, k0sPath } },
+                { ...controllerRequest, paths: pathsOf(request) },
                 openHost,
                 clients,
             );

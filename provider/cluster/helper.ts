@@ -60,6 +60,8 @@ export interface HelperRequest extends CandidateRequest {
     readonly readPreviousControllers?: () => Promise<PreviousControllers>;
     /** Controllers that respond, but that have rejected the caller's writes. */
     readonly rejectingHosts?: readonly string[];
+    /** The controllers that have been helpers in this run. */
+    readonly reachedHosts?: ReadonlySet<string>;
 }
 
 /**

@@ -168,7 +168,7 @@ class SharedController {
     }
 
     /** The latest inspection, if it succeeded and its clients are still open. */
-    private findUsableInspection(): SuccessfulInspection | undefined {
+    findUsableInspection(): SuccessfulInspection | undefined {
         const { latestInspection } = this;
         if (latestInspection === undefined || "error" in latestInspection) return undefined;
         const { sharedClients } = latestInspection;
@@ -255,8 +255,8 @@ class SharedController {
      * probably be reused, and if the host was no usable controller at the last inspection.
      */
     private async prefetchFiles(host: HostView, deadline: Deadline): ReturnType<typeof prefetchControllerFiles> {
-        const wasUnusable = this.latestInspection !== undefined && "error" in this.latestInspection;
-        const needsNewClients = !wasUnusable && this.sharedClients?.isClosedOrLost !== false;
+        const hasFailed = this.latestInspection !== undefined && "error" in this.latestInspection;
+        const needsNewClients = !hasFailed && this.sharedClients?.isClosedOrLost !== false;
         return needsNewClients ? prefetchControllerFiles(host, this.paths.dataDir, deadline, this.clients) : undefined;
     }
 
@@ -301,6 +301,15 @@ export function findController(
     clients: ControllerClientFactory | undefined,
 ): Promise<FoundController> {
     return getSharedController(request, openHost, clients).find(request);
+}
+
+/** True if the controller's latest inspection succeeded, and its clients are still open. */
+export function wasUsable(
+    request: Pick<ControllerRequest, "controller" | "paths">,
+    openHost: HostOpener,
+    clients: ControllerClientFactory | undefined,
+): boolean {
+    return getSharedController(request, openHost, clients).findUsableInspection() !== undefined;
 }
 
 /**

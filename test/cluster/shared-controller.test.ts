@@ -67,23 +67,23 @@ describe("the shared connection to a controller", () => {
         const first = await change();
         const second = await change();
         assert.equal(second.kube, first.kube);
-        assert.deepEqual(world.counts, { probes: 6, files: 12, kubes: 3, etcds: 3, closed: 0 });
+        assert.deepEqual(world.counts, { probes: 4, files: 12, kubes: 3, etcds: 3, closed: 0 });
     });
 
-    it("is queried again, but not probed, if it only confirms the cluster of the run's helper", async () => {
-        const reachedHosts = new Set([(await change()).helperController.address]);
-        await change({ reachedHosts });
+    it("is queried again, but not probed, if it only confirms the cluster of the previous helper", async () => {
+        await change();
+        await change();
         assert.deepEqual([world.counts.probes, world.identified], [4, 6]);
         // One was restored alone meanwhile.
         world.etcdIds.set("10.0.0.2", 0xdefn);
-        await assert.rejects(change({ reachedHosts }), /different etcd/);
+        await assert.rejects(change(), /different etcd/);
     });
 
-    it("is probed again before it takes over from the run's helper", async () => {
-        const reachedHosts = new Set([(await change()).helperController.address]);
+    it("is probed again before it takes over from the previous helper", async () => {
+        await change();
         world.facts.set("10.0.0.1", { ...controllerFacts(1), status: { state: "unresponsive", reason: "no socket" } });
         world.facts.set("10.0.0.2", { ...controllerFacts(2), dropIns: ["new.toml"] });
-        const { address, dropIns } = (await change({ reachedHosts })).helperControllerFacts;
+        const { address, dropIns } = (await change()).helperControllerFacts;
         assert.deepEqual([address, dropIns], ["10.0.0.2", ["new.toml"]]);
     });
 

@@ -74,7 +74,7 @@ export async function refuseUnsuitableJoiners(
 ): Promise<Refusal | undefined> {
     if (joiners.length === 0) return undefined;
     const probeStartedAt = Date.now();
-    const { clock } = await target.probe(probePaths(inputs), commandDeadline());
+    const { clock } = await target.probe(probePaths(inputs), commandDeadline(), "machine");
     // The clock skew check compares each joiner with the first controller, so `probeInterval` must be converted to the
     // controller's clock. That clock was read at some point during the probe above. Its offset from the local clock is
     // therefore known only as a range, in milliseconds.

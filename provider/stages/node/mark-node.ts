@@ -26,7 +26,7 @@ import { blankLeftoverToken } from "../service/install-service";
 import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { MACHINE_ANNOTATION } from "../../model/membership/node-identity";
-import { reprobe } from "../reprobe";
+import { reprobeScope } from "../reprobe";
 import { updateTaints } from "./evict-taint";
 import { isNodeOnHost } from "../../model/membership/machine-id";
 
@@ -77,7 +77,9 @@ async function applyNodeMetadata(
     if (!runsWorkloads(operation)) return;
     // The API server this node's kubelet uses, from the host itself: `https://10.0.0.1:6443`.
     const apiServer =
-        operation.kind === "worker" ? (knownServer ?? (await reprobe(operation, deadline)).apiServer) : undefined;
+        operation.kind === "worker"
+            ? (knownServer ?? (await reprobeScope(operation, "peer", deadline)).apiServer)
+            : undefined;
     const node = await operation.cluster.kube.node(operation.nodeName);
     await applyMetadata(operation, node, "labels", {
         ...joinRecordOf(operation.hostFacts)?.labels,

@@ -23,7 +23,7 @@ describeScenes("the work of joins and removals", __filename, [
         async play(scene) {
             const since = scene.sim.events.length;
             await scene.up({ cp: "c4 c5 c6" });
-            assertProbes(scene.sim.events.slice(since), { total: 112, whole: 42 });
+            assertProbes(scene.sim.events.slice(since), { total: 114, whole: 46 });
         },
     },
     {
@@ -32,7 +32,7 @@ describeScenes("the work of joins and removals", __filename, [
         play: () =>
             BootstrapFixture.use(1, async (site) => {
                 await site.up(["c1", "c2", "c3"], { workers: ["w1", "w2"] });
-                assertProbes(site.sim.events, { total: 88, whole: 46 });
+                assertProbes(site.sim.events, { total: 88, whole: 45 });
             }),
     },
     {
