@@ -98,7 +98,11 @@ async function readUsableRestorePoint(
     if (saved?.host !== host.inputs.host || !mayRestart(host)) return undefined;
     const { previous } = saved;
     const nextVersion = host.hostFacts.nextStart?.version ?? installedVersion(host.hostFacts);
-    const point = previous && previous.version === nextVersion ? { ...saved, settings: previous.settings } : saved;
+    // If the old binary lacks its settings, the edit is not to blame, so the same inputs may resume the upgrade.
+    const point =
+        previous && previous.version === nextVersion
+            ? { ...saved, settings: previous.settings, inputsHash: "" }
+            : saved;
     // An upgrade that only removes settings leaves nothing to restore under the new version.
     if (previous && point.settings?.length === 0 && point.files.length === 0) return undefined;
     // If a controller has joined or left since, writes have worked with the change.

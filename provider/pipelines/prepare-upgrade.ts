@@ -13,9 +13,11 @@ import { settleAll } from "../basics/settle-all";
 import { reasonOf, recover, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import type { UpgradePreparation } from "../decide/join/early-copy";
 import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { NodeUpdate } from "../decide/tasks/update";
+import type { NodeSettings } from "../model/host";
 import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkFiles } from "../stages/files/managed-files";
 import { type BinarySource, hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
@@ -34,6 +36,8 @@ import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } f
 export interface DependentUpgrade extends UpgradePreparation {
     /** The dependent's inputs, the connection to its host, and what was read from that host. */
     readonly machine: HostContext;
+    /** Its settings in the state, if that is readable. An adopted node's marker has none. */
+    readonly storedSettings?: NodeSettings | undefined;
 }
 
 /** The other hosts that the first upgraded controller checks before it restarts. */
@@ -69,6 +73,7 @@ export const prepareUpgrade = pipeline(
         ];
         const context = {
             upgrade,
+            changes,
             controllers,
             source: binaryToCopy,
             // For the etcd version check. Only the first upgraded controller warns about members that it cannot check.
@@ -89,9 +94,9 @@ export const prepareUpgrade = pipeline(
                 stageBinaries: [
                     concurrently<HostOperation>(
                         UPGRADE_CHECKS.binary.steps(operation, context),
-                        runOnDependents(nodesWithSource, stageAndValidate(binaryToCopy)),
+                        runOnDependents(nodesWithSource, stageAndValidate(operation, binaryToCopy)),
                     ),
-                    runOnDependents(nodesWithoutSource, stageAndValidate(binaryToCopy)),
+                    runOnDependents(nodesWithoutSource, stageAndValidate(operation, binaryToCopy)),
                 ],
             }),
             upgrade.isFirstController && step(warnAboutCluster, upgrade),
@@ -115,7 +120,7 @@ export const prepareDependents = pipeline(
             step(distributeImageBundles, dependents, {
                 to: change.to,
                 precedesBackup: false,
-                stageBinaries: runOnDependents(nodesWithSource, stageAndValidate(helperBinary(operation))),
+                stageBinaries: runOnDependents(nodesWithSource, stageAndValidate(operation, helperBinary(operation))),
             }),
             step(warnAboutCluster, change),
         ];
@@ -123,13 +128,19 @@ export const prepareDependents = pipeline(
 );
 
 function stageAndValidate(
+    controller: HostOperation,
     source: BinarySource | StepResult<BinarySource>,
-): (change: VersionChange) => Steps<HostContext> {
-    return (change) => [
-        step(stageUpgradeBinary, change, source),
-        step(validateSettings, change),
-        step(checkSysinfo, change),
-    ];
+): (change: VersionChange, dependent: DependentUpgrade) => Steps<HostContext> {
+    // The dependent's plan is only validated, and needs nothing of the controller but its view of the cluster.
+    const { valueChanges: _, ...inCluster } = controller;
+    return (change, { machine, storedSettings }) => {
+        const previous = ownershipMarkerOf(machine.hostFacts)?.applied ?? storedSettings;
+        return [
+            step(stageUpgradeBinary, change, source),
+            step(validateSettings, change, previous && { operation: { ...inCluster, ...machine }, previous }),
+            step(checkSysinfo, change),
+        ];
+    };
 }
 
 interface Distribution {
@@ -202,16 +213,18 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
  */
 function runOnDependents(
     dependents: readonly DependentUpgrade[],
-    steps: (change: VersionChange) => Steps<HostContext>,
+    steps: (change: VersionChange, dependent: DependentUpgrade) => Steps<HostContext>,
 ): Steps<unknown> {
     const queue = new Queue(PARALLEL_COPIES);
-    const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
-        recover(pipeline<HostContext>(() => change && steps(change))(machine), "any", (error) => {
+    const run = (dependent: DependentUpgrade): Promise<void> => {
+        const { machine, change } = dependent;
+        return recover(pipeline<HostContext>(() => change && steps(change, dependent))(machine), "any", (error) => {
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Log each refusal, because only the first one reaches the user as an error.
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");
             throw error;
         });
+    };
     return () => settleAll(...dependents.map((dependent) => queue.run(() => run(dependent))));
 }
 

@@ -50,6 +50,7 @@ import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
+import { requireDroppedSettingsGone } from "../stages/upgrade/settings";
 import { checkSysinfo } from "../stages/upgrade/sysinfo";
 import { type Check, dryRunChecks } from "./checks";
 import { concurrently, pipeline, StepResult, step } from "./pipeline";
@@ -60,6 +61,7 @@ import { checkManifests } from "../stages/manifests/sync-manifests";
 
 export interface UpgradeContext {
     readonly upgrade: Upgrade;
+    readonly changes: Changes;
     /** The other controllers, whose compatibility with the new version is checked along with this node's. */
     readonly controllers: readonly HostView[];
     /**
@@ -76,20 +78,24 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
     compatibility: {
         name: "compatibility with the new version",
         requiredAccess: "cluster",
-        steps: ({ kind, cluster }, { upgrade, controllers, etcd }) => {
+        steps: ({ kind, cluster }, { upgrade, changes, controllers, etcd }) => {
             const etcdVersionStep = kind === "controller" && findEtcdUpgradeStep(upgrade.from, upgrade.to);
             return [
                 step(checkCompatibility, { ...upgrade, cluster }, controllers),
-                etcdVersionStep && step(checkEtcdUpgrade, { ...etcd, step: etcdVersionStep }),
+                etcdVersionStep &&
+                    step(checkEtcdUpgrade, { ...etcd, step: etcdVersionStep, previousSettings: changes.settings }),
             ];
         },
     },
     binary: {
         name: "the new k0s binary",
         requiredAccess: "write",
-        steps: (_, { upgrade, source }) => [
+        steps: (operation, { upgrade, changes: { settings }, source }) => [
             source.captureFrom(stageUpgradeBinary, upgrade, source.value),
-            concurrently<HostOperation>(step(validateSettings, upgrade), step(checkSysinfo, upgrade)),
+            concurrently<HostOperation>(
+                step(validateSettings, upgrade, settings && { operation, previous: settings }),
+                step(checkSysinfo, upgrade),
+            ),
         ],
     },
 };
@@ -131,10 +137,11 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         requiredInputs: ["k0sConfig", "environment", "taints"],
         awaitsRepair: ({ repair }) =>
             repair.nextStart?.repairs.some(({ kind }) => kind === "unit-missing" || kind === "unit-masked") === true,
-        steps: (operation, { changes: { settings, previous }, reconfigure }) =>
+        steps: (operation, { changes: { settings, previous }, reconfigure, upgrade }) =>
             settings && [
                 reconfigure.captureFrom(compareSettings, settings),
                 () => reconfigure.value && checkSettingEffects(operation, reconfigure.value, previous),
+                upgrade && (() => requireDroppedSettingsGone(operation, upgrade, settings, reconfigure.value)),
                 () => checkTakeovers(operation, reconfigure.value?.charts ?? []),
                 // The retry of an interrupted rollback is refused later, so that it finishes that rollback first.
                 operation.kind === "controller" &&

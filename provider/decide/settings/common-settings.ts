@@ -3,6 +3,7 @@
  * old version what it adds or changes. The "common" settings are the old ones without the removed ones, so both versions
  * can start with them (safety.md 26). For example, the feature gates A and B, edited to B and C, have B in common.
  */
+import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -65,7 +66,7 @@ export function isComponentSetting(name: string): boolean {
 /** The components' settings that the program has dropped from `old`, but that the edited k0s.yaml still has. */
 export function listKeptComponentSettings(old: unknown, desired: unknown, edited: unknown): string[] {
     const isSame = (path: readonly string[], value: unknown): boolean =>
-        value !== null && JSON.stringify(readField(edited, path)) === JSON.stringify(value);
+        value !== null && isDeepStrictEqual(readField(edited, path), value);
     return listFields(old)
         .filter(({ path, value }) => readField(desired, path) === undefined && isSame(path, value))
         .map(({ path }) => formatPath(path))
@@ -74,7 +75,7 @@ export function listKeptComponentSettings(old: unknown, desired: unknown, edited
 
 /** In `k0sConfig`, `null` and `$patch: "delete"` remove a value even if `old` does not declare it. */
 function withoutRemovedKeys(old: RawObject, edited: RawObject): RawObject {
-    const entries = Object.entries({ ...old, ...edited }).map(([key]): [string, unknown] => [
+    const entries = Object.keys({ ...old, ...edited }).map((key): [string, unknown] => [
         key,
         withoutRemoved(key, old[key], edited[key]),
     ]);

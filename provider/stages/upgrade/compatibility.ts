@@ -14,13 +14,13 @@ import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { describeHostRename, findChangedNodeName } from "../../decide/identity/renamed-host";
 import { runsWorker } from "../../decide/identity/role";
 import { splitFlag, isFlagEnabled } from "../../model/machine/flags";
-import type { HostFacts } from "../../model/host";
+import type { HostFacts, StoredNodeSettings } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/versions/k0s-version";
 import { CONVERT_DROP_IN_ADVICE, movesToContainerd2, findUpgradePathProblem } from "../../model/versions/upgrade";
 import { measureHostClock } from "../checks/preflight";
 import { findDesiredDropInProblems, findHostDropInProblems } from "../files/drop-ins";
-import type { HostContext } from "../operation";
-import { SERVICE_EXISTS_ERROR } from "../service/plan-reconfigure";
+import type { HostContext, HostOperation } from "../operation";
+import { planReconfigure, SERVICE_EXISTS_ERROR, validateReconfigure } from "../service/plan-reconfigure";
 import { readUnit } from "../service/read-unit";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -164,14 +164,25 @@ async function findManagedFileProblems({ inputs }: HostContext, { from, to }: Ve
     return (await findDesiredDropInProblems(inputs.files, { version: to, flags: [] })).map(({ what }) => what);
 }
 
+/** The settings that a node had before this run, and its operation, which has the new ones. */
+export interface SettingsEdit {
+    readonly operation: HostOperation;
+    readonly previous: StoredNodeSettings;
+}
+
 /**
  * Tests the node's settings by running the new version's `k0s install`. That command validates the flags and k0s.yaml,
- * then fails without changing anything because the service already exists.
+ * then fails without changing anything because the service already exists. The `edit` may remove what it rejects.
  */
 export const validateSettings = stage(
     VALIDATION_STAGE,
     CHECK_SECONDS,
-    async (operation: HostContext, { binary, to }: VersionChange, deadline: Deadline) => {
+    async (
+        operation: HostContext,
+        { binary, to }: VersionChange,
+        edit: SettingsEdit | undefined,
+        deadline: Deadline,
+    ) => {
         const {
             target,
             kind,
@@ -188,6 +199,13 @@ export const validateSettings = stage(
         const flags = args.slice(1).filter((flag) => splitFlag(flag).name !== "--ignore-pre-flight-checks");
         const output = await captureInstallError(target.installService(stagedBinary, kind, flags, deadline));
         if (output === undefined) return "accepted";
+        const plan = edit && (await planReconfigure(edit.operation, edit.previous, deadline));
+        if (edit && plan && (plan.unit ?? plan.config)) {
+            await recover(validateReconfigure(edit.operation, plan, deadline, stagedBinary), ["refused"], (error) => {
+                throw error.withDetails({ topic: "upgrade-refused" });
+            });
+            return "accepted with this run's changes";
+        }
         // If the running version rejects the settings too, the upgrade is not the cause. For example, the token file
         // may have been deleted, which a running node does not need.
         if ((await captureInstallError(target.installService(binary, kind, flags, deadline))) !== undefined) {
@@ -198,7 +216,7 @@ export const validateSettings = stage(
             host: target.address,
             what: `k0s ${to} rejects the node's current flags or configuration`,
             evidence: redactUserValues(output, inputs),
-            advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig` in a run of its own, then change `k0s.version`.",
+            advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig`, or the host if the program does not set that value, and run `pulumi up` again.",
             topic: "upgrade-refused",
         });
     },

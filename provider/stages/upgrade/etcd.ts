@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { formatProblems } from "../../basics/message";
 import type { HostView } from "../../adapters/host";
 import type { Deadline } from "../../basics/deadline";
@@ -7,7 +8,11 @@ import { readStartupConfig } from "../../cluster/startup-config";
 import { type ControllerEtcd, etcdUpgradeProblems } from "../../decide/upgrade/etcd-upgrade";
 import { describeMember } from "../../decide/health/cluster-health";
 import type { EtcdUpgradeStep } from "../../model/versions/etcd-upgrade";
+import type { StoredNodeSettings } from "../../model/host";
+import { objectAt } from "../../model/raw-object";
+import { componentArgs } from "../../model/settings/raw-args";
 import type { HostOperation } from "../operation";
+import { planReconfigure } from "../service/plan-reconfigure";
 import { stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
@@ -27,6 +32,8 @@ interface EtcdUpgrade {
      * members that could not be checked.
      */
     readonly isFirst: boolean;
+    /** Set if the same update changes this controller's settings. */
+    readonly previousSettings?: StoredNodeSettings | undefined;
 }
 
 /**
@@ -36,11 +43,14 @@ interface EtcdUpgrade {
 export const checkEtcdUpgrade = stage(
     STAGE,
     CHECK_SECONDS,
-    async (operation: HostOperation, { step, hosts, isFirst }: EtcdUpgrade, deadline: Deadline) => {
+    async (operation: HostOperation, { step, hosts, isFirst, previousSettings }: EtcdUpgrade, deadline: Deadline) => {
         const { target, clusterFacts } = operation;
         const uniqueHosts = [...new Map(hosts.map((host) => [host.address, host])).values()];
         const readings = await Promise.all(uniqueHosts.map((host) => readEtcdStateOrSkip(operation, host, deadline)));
-        const etcdStates = readings.filter((state) => state !== undefined);
+        const plan = previousSettings && (await planReconfigure(operation, previousSettings, deadline));
+        const etcdStates = readings
+            .filter((state) => state !== undefined)
+            .map((state) => withEdit(state, plan?.parsedConfig));
         const problems = etcdUpgradeProblems(etcdStates, step);
         if (problems.length > 0) {
             throw new RefusedError({
@@ -59,6 +69,17 @@ export const checkEtcdUpgrade = stage(
         return withWarning(`not listed or not reachable, so checked only before its own upgrade: ${names}`);
     },
 );
+
+/** A controller with the same arguments presumably gets the same edit. It is checked again before its own upgrade. */
+function withEdit(
+    state: ControllerEtcd,
+    edit: Readonly<Record<"before" | "after", unknown>> | undefined,
+): ControllerEtcd {
+    const argumentsOf = (config: unknown): unknown => componentArgs(objectAt(config, "spec", "storage", "etcd"));
+    return edit && isDeepStrictEqual(argumentsOf(state.config), argumentsOf(edit.before))
+        ? { ...state, config: edit.after }
+        : state;
+}
 
 /** Returns undefined for a host that cannot be read or is not a member. The operation's own host is never skipped. */
 async function readEtcdStateOrSkip(

@@ -1,20 +1,43 @@
 /** The settings of a node whose version changes in the same update. See decide/settings/common-settings.ts. */
 import type { Deadline } from "../../basics/deadline";
+import { shortList } from "../../basics/text";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { PendingWork } from "../../decide/rollout/change-sequence";
-import { installedVersion } from "../../decide/upgrade/plan-upgrade";
+import { listKeptComponentSettings } from "../../decide/settings/common-settings";
+import type { NodeSettings } from "../../model/host";
+import { installedVersion, type VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { readField, withField } from "../../model/settings/config-fields";
+import { minorsBehind } from "../../model/versions/k0s-version";
 import type { HostOperation } from "../operation";
 import { type FileContent, writeOrDeleteFile } from "../service/file-content";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { rewriteDynamicConfig } from "../service/reconfigure-service";
+import { settingsRefusal } from "../service/settings-refusal";
 import { action, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const RESOURCE_VERSION = ["metadata", "resourceVersion"];
 
 export const REMOVALS_STAY = "The settings that the edit removed stay removed, because the new k0s may reject them.";
+
+/** A dropped field stays in k0s.yaml if the host had it before the program did. A new minor version may exit on it. */
+export function requireDroppedSettingsGone(
+    operation: HostOperation,
+    { from, to }: VersionChange,
+    previous: NodeSettings,
+    plan: ReconfigurePlan | undefined,
+): void {
+    const kept = listKeptComponentSettings(previous.k0sConfig, operation.inputs.k0sConfig, plan?.parsedConfig?.after);
+    if (kept.length === 0 || minorsBehind(from, to) === 0) return;
+    throw settingsRefusal(
+        operation,
+        `the program has dropped ${shortList(kept)}, but k0s ${to} would still find that in k0s.yaml`,
+        {
+            advice: 'To remove it, set it to `null` in `k0sConfig`, or give a worker profile `$patch: "delete"`. To keep it, declare it until the upgrade is done.',
+        },
+    );
+}
 
 /** True if k0s will run the version of an upgrade that this update performs, or that an earlier one has left open. */
 export function runsNewVersion({ hostFacts }: HostOperation, { upgrade, rollback }: PendingWork): boolean {

@@ -33,7 +33,7 @@ const ROWS: Readonly<Record<string, [Partial<NodeInputs>, Partial<PendingWork>, 
     "everything at once": [
         { ...FILE, ...SETTING },
         { upgrade, maintenance },
-        "version:restart commands:restart service:restart obsolete-files reboot:reboot",
+        "version:restart commands:restart obsolete-files reboot:reboot",
         "upgrade maintenance",
     ],
     "the maintenance of a broken node": [

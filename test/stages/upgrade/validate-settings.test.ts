@@ -29,10 +29,10 @@ function workerWith(flag: string): HostContext {
 
 describe("validating a node's settings with the staged k0s", () => {
     it("refuses a flag that the new version has dropped", async () => {
-        await assert.rejects(validateSettings(workerWith("--dropped"), CHANGE), /unknown flag: --dropped/);
+        await assert.rejects(validateSettings(workerWith("--dropped"), CHANGE, undefined), /unknown flag: --dropped/);
     });
 
     it("accepts --ignore-pre-flight-checks, which k0s 1.34 and 1.35 run with but do not install", async () => {
-        await assert.doesNotReject(validateSettings(workerWith("--ignore-pre-flight-checks"), CHANGE));
+        await assert.doesNotReject(validateSettings(workerWith("--ignore-pre-flight-checks"), CHANGE, undefined));
     });
 });
