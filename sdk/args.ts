@@ -45,13 +45,13 @@ export interface NodeArgs {
      */
     privateAddress?: Input<string>;
     /**
-     * Version and source of the k0s binary. A change affects a running node only with `upgrade: "in-place"`. Default:
-     * copied from an existing controller.
+     * Version and source of the k0s binary. Raising the version upgrades and restarts a running node. Default:
+     * copied from an existing controller; such a worker follows the controllers' upgrades.
      */
     k0s?: Input<K0sArgs>;
     /**
-     * With `"in-place"`, a node that runs an older k0s than `k0s.version` is upgraded and restarted, usually after a drain unless it is a patch. Requires `k0s.version`
-     * and plain k0s; MKE is upgraded with mkectl. Default `"never"`.
+     * `"never"` keeps the node's version. `"in-place"` upgrades a node that is older than `k0s.version`, which it requires, even
+     * without an edit. Default: an edit that raises the version upgrades the node. MKE is upgraded only with mkectl.
      */
     upgrade?: Input<"never" | "in-place">;
     /**

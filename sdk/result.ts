@@ -64,7 +64,7 @@ export interface NodeResult {
     readonly waitFor: Output<"ready" | "registered" | undefined>;
     /** The `preview` input; undefined means `live`. */
     readonly preview: Output<"offline" | "live" | undefined>;
-    /** The `upgrade` input; undefined means `never`. */
+    /** The `upgrade` input. */
     readonly upgrade: Output<"never" | "in-place" | undefined>;
     /** The `drain` input, with defaults applied. */
     readonly drain: Output<DrainInputs>;

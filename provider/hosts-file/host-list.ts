@@ -32,6 +32,8 @@ export interface HostList {
     readonly findSourcePaths: (host: Path, input: Path) => readonly Path[];
     /** Whether `k0s.localPath` is relative to the file. Otherwise it is relative to the Pulumi project. */
     readonly resolvesBinaryPath: boolean;
+    /** The k0s version in a file of k0sctl or mkectl, which that tool applies. */
+    readonly foreignVersion?: string | undefined;
 }
 
 /** A node as a program would declare it. */

@@ -7,7 +7,7 @@ import type { Facts } from "../decide/tasks/facts";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
 import { isOlder } from "../model/versions/k0s-version";
-import { upgradeTarget } from "../model/versions/upgrade";
+import { isFollower, upgradeTarget } from "../model/versions/upgrade";
 import type { LivePreviewContext } from "./live-report";
 import { precedesThirdController, SECOND_RUN, THIRD_CONTROLLER_WARNING } from "./second-run";
 
@@ -37,7 +37,7 @@ export function forecastTiming(context: LivePreviewContext, facts: Facts, plan: 
 export function warnOfUpgradeAfterAdoption({ earlierSteps, report }: LivePreviewContext, facts: Facts): void {
     const { requested, host, cluster, nodeName } = facts;
     const [from, to] = [host?.binary?.version, upgradeTarget(requested)];
-    if (from === undefined || to === undefined || !isOlder(from, to)) return;
+    if (requested.upgrade !== "in-place" || from === undefined || to === undefined || !isOlder(from, to)) return;
     report.warn(`${SECOND_RUN} to upgrade ${nodeName} from ${from} to ${to}: this run only adopts it`);
     if (requested.role !== "worker") earlierSteps.deferredUpgrades.set(cluster.helperController.clusterId, nodeName);
 }
@@ -58,7 +58,8 @@ export function recordUpgradeStart({ run, earlierSteps }: LivePreviewContext, { 
 export function checkWorkerVersion({ earlierSteps, report }: LivePreviewContext, inputs: NodeInputs): void {
     const start = earlierSteps.upgradeStartsByWorker.get(inputs.owner);
     const target = upgradeTarget(inputs);
-    if (start === undefined || target === undefined) return;
+    // A follower waits for the next run instead.
+    if (start === undefined || target === undefined || isFollower(inputs)) return;
     const refusal = refuseLateRemovals(start.component, [target], start.cluster);
     if (refusal !== undefined) report.addRefusal("the upgrade", start.host, refusal, { earlierSteps: [] });
 }

@@ -3,18 +3,18 @@ import { formatMessage } from "../basics/message";
 import { rowLog } from "../basics/diagnostics";
 import { type Drift, isClusterDrift } from "../model/drift";
 import { describeDrift, reportedSentence, summarizeDrift } from "../model/drift-sentences";
-import { objectOrEmpty, type RawObject } from "../model/raw-object";
-import { type VersionInputs, withoutOutdatedVersion } from "../model/versions/upgrade";
+import type { RawObject } from "../model/raw-object";
+import { withoutOutdatedVersion } from "../model/versions/upgrade";
 import { diagnosticRowOf, type NodeOutputs } from "../state/outputs";
+import { versionInputsOf } from "../state/pending-upgrade";
 import { isFirstInRun } from "./once";
 import type { Run } from "./run";
 
 const STORED_ADVICE = "If that has been repaired, `pulumi up --refresh` ends this warning.";
 
 /** Omits what this run's update repairs, and a stored `k0s.version` that the new inputs apply or no longer declare. */
-export function withUnaddressedDrift(outs: NodeOutputs, { k0s, upgrade }: RawObject): NodeOutputs {
-    const inputs = { k0s: objectOrEmpty(k0s), upgrade } as unknown as VersionInputs;
-    return { ...outs, drift: [], reported: withoutOutdatedVersion(outs.reported ?? [], inputs) };
+export function withUnaddressedDrift(outs: NodeOutputs, news: RawObject): NodeOutputs {
+    return { ...outs, drift: [], reported: withoutOutdatedVersion(outs.reported ?? [], versionInputsOf(news)) };
 }
 
 export function printDrift(run: Run, outs: NodeOutputs): void {

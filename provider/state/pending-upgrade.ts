@@ -1,16 +1,28 @@
 /**
- * Compares the k0s version in a node's Pulumi state with the target version of an in-place upgrade. A node has a target
- * version (`upgradeTarget`) only if its inputs set `upgrade: "in-place"` and `k0s.version`.
+ * Compares the k0s version in a node's Pulumi state with its target version (`upgradeTarget`).
  */
 import { RefusedError } from "../basics/errors";
 import { hasDrift } from "../model/drift";
 import { summarizeDrift } from "../model/drift-sentences";
 import type { StoredInputs } from "../model/inputs";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN, asKnownString } from "../model/raw-object";
-import { isOlder } from "../model/versions/k0s-version";
-import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/versions/upgrade";
-import type { DiffResult } from "./diff";
+import { describeIncompleteVersion, isOlder } from "../model/versions/k0s-version";
+import {
+    findUpgradePathProblem,
+    isFollower,
+    minorOf,
+    type UpgradePathInputs,
+    upgradeTarget,
+    type VersionInputs,
+} from "../model/versions/upgrade";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
+
+export const FOLLOWER_REASON = "it follows the controllers' upgrade";
+
+export function startsFollowing(olds: NodeOutputs, news: RawObject): boolean {
+    const isDue = news["targetVersion"] === UNKNOWN || needsUpgrade(olds, news);
+    return isFollower(versionInputsOf(news)) && isDue && !hasDrift(olds.drift, "upgrade-pending");
+}
 
 /** False while the target version is unknown in a preview. */
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, news: StoredInputs | RawObject): boolean {
@@ -32,6 +44,12 @@ export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     return withAddedDrift(baseOutputs, { kind: "upgrade-pending", subject: target, from: k0sVersion });
 }
 
+/** A node that was downgraded, as by a restore, is not upgraded again without another edit. */
+export function withoutUndoneUpgrade(refreshed: NodeOutputs, { k0sVersion = "" }: NodeOutputs): NodeOutputs {
+    const isUndone = k0sVersion === refreshed.targetVersion && isOlder(refreshed.k0sVersion ?? k0sVersion, k0sVersion);
+    return isUndone ? { ...refreshed, targetVersion: undefined } : refreshed;
+}
+
 /** Undoes `withPendingUpgrade`, including its effect on `status` and on the one-line summary `state`. */
 export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     if (upgradeTarget(outputs) === undefined) return outputs;
@@ -50,11 +68,14 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
 export function requireUpgradePath(
     olds: NodeOutputs,
     news: RawObject,
-    { replaces }: Pick<DiffResult, "replaces">,
+    { replaces }: { readonly replaces: readonly string[] },
 ): void {
     const change = findNewTargetVersion(olds, news);
-    if (change === undefined) return;
+    // A follower without a path stays behind.
+    if (change === undefined || isFollower(versionInputsOf(news))) return;
     const { from, to } = change;
+    const incomplete = describeIncompleteVersion(to);
+    if (incomplete !== undefined) throw upgradeRefusedError(olds, change, `\`k0s.version\` ${incomplete}`);
     // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
     const wasInterrupted = hasDrift(olds.drift, "upgrade-interrupted");
     if (replaces.length === 0 && isOlder(to, from) && wasInterrupted) return;
@@ -105,8 +126,14 @@ export function upgradeRefusedError(
 }
 
 /** Undefined if there is no target version, or if it is unknown in a preview. */
-function readTargetVersion({ upgrade, k0s }: Pick<StoredInputs, "upgrade" | "k0s"> | RawObject): string | undefined {
-    return upgrade === "in-place" ? asKnownString(objectOrEmpty(k0s)["version"]) : undefined;
+export function readTargetVersion(inputs: VersionInputs | RawObject): string | undefined {
+    return asKnownString(upgradeTarget(versionInputsOf(inputs)));
+}
+
+/** In a preview, each of the values may be unknown. */
+export function versionInputsOf({ upgrade, k0s, targetVersion }: VersionInputs | RawObject): VersionInputs {
+    const version = k0s === UNKNOWN ? UNKNOWN : objectOrEmpty(k0s)["version"];
+    return { upgrade, k0s: { version }, targetVersion } as VersionInputs;
 }
 
 /**
@@ -115,7 +142,6 @@ function readTargetVersion({ upgrade, k0s }: Pick<StoredInputs, "upgrade" | "k0s
  */
 function readUpgradePathInputs({ role, k0s, k0sConfig }: RawObject, to: string): UpgradePathInputs {
     const configuredMinor = objectOrEmpty(k0s)["allowUnknownMinor"];
-    const allowUnknownMinor =
-        configuredMinor === UNKNOWN ? to.slice(1).split(".", 2).join(".") : stringify(configuredMinor);
+    const allowUnknownMinor = configuredMinor === UNKNOWN ? minorOf(to) : stringify(configuredMinor);
     return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };
 }

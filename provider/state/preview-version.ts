@@ -5,6 +5,7 @@ import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-
 import { describeUnsupportedVersion, isOlder } from "../model/versions/k0s-version";
 import { notReplacedError } from "../model/refusals";
 import type { DiffResult } from "./diff";
+import { readTargetVersion } from "./pending-upgrade";
 
 /**
  * For `check`: rejects a version that is too old to install. Applies only with `adopt: "never"`, because otherwise the
@@ -39,11 +40,12 @@ export function requireInstallableSuccessor(olds: RawObject, news: RawObject, di
     }
     if (typeof runningVersion !== "string") return;
     // With an upgrade pending, the replacement joins at the cluster's current version.
-    if (news["upgrade"] === "in-place" && isOlder(runningVersion, version)) return;
+    if (readTargetVersion(news) !== undefined && isOlder(runningVersion, version)) return;
     // Only a ready controller's stored version shows the cluster's version. A worker may run a different version, and
     // the stored version of an unreachable node may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
-    if (diff.deleteBeforeReplace && isComparable && version !== runningVersion) {
+    const revertsUpgrade = olds["targetVersion"] === runningVersion && isOlder(version, runningVersion);
+    if ((diff.deleteBeforeReplace || revertsUpgrade) && isComparable && version !== runningVersion) {
         throw refusalError(
             `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${runningVersion}`,
             "Correct or remove `k0s.version`. If the cluster was upgraded, run `pulumi refresh` first.",

@@ -135,9 +135,9 @@ describe("the offline preview", () => {
         });
     }
 
-    it("warns that a new k0s.version upgrades nothing without the opt-in, unless the node runs it already", async () => {
+    it("warns that a new k0s.version upgrades nothing after an opt-out, unless the node runs it already", async () => {
         assert.match(
-            await edit(program(), program({}, { k0s: NEXT })),
+            await edit(program(), program({}, { k0s: NEXT, upgrade: "never" })),
             /warning: k0s\.version is now v1\.36\.4.*stays on v1\.36\.3/,
         );
         assert.doesNotMatch(await edit(program(), program({}, { k0s: NEXT }), { k0sVersion: NEXT.version }), /warning/);

@@ -53,7 +53,7 @@ export function lacksKubeProxy(bundles: readonly (readonly string[] | undefined)
     return !bundles.some((images) => (images === undefined ? bundles.length > 1 : hasKubeProxy(images, version)));
 }
 
-function hasKubeProxy(images: readonly string[], version: string): boolean {
+export function hasKubeProxy(images: readonly string[], version: string): boolean {
     return kubeProxyTags(images).some((tag) => isSameKubernetesVersion(tag, version));
 }
 

@@ -3,7 +3,7 @@ import type { Drift } from "../../model/drift";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { compareVersions, isOlder } from "../../model/versions/k0s-version";
-import { upgradeTarget } from "../../model/versions/upgrade";
+import { upgradeTarget, type VersionInputs } from "../../model/versions/upgrade";
 import { controllerVersions } from "./controller-versions";
 
 /**
@@ -16,7 +16,7 @@ import { controllerVersions } from "./controller-versions";
  */
 export function abandonedUpgradeDrift(
     cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,
-    inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
+    inputs: Pick<NodeInputs, "role"> & VersionInputs,
     { peerAddress, version }: { readonly peerAddress: string; readonly version: string | undefined },
 ): Drift | undefined {
     // `cluster.upgrade` is set while an upgrade that pulumi-mke began is incomplete.
@@ -28,7 +28,8 @@ export function abandonedUpgradeDrift(
     });
     const versions = [...new Set([version, ...otherVersions])].sort(compareVersions);
     const newest = versions.at(-1) ?? version;
-    const target = upgradeTarget(inputs);
+    // A controller that already runs its declared version holds nothing up.
+    const target = upgradeTarget(inputs) ?? (inputs.k0s.version === version ? version : undefined);
     if (versions.length === 1 || (target !== undefined && !isOlder(target, newest))) return undefined;
     return { kind: "upgrade-abandoned", subject: versions.join(" and "), newest };
 }

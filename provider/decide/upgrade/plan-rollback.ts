@@ -1,7 +1,6 @@
 import type { HostFacts, UpgradeOrigin } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { parseVersion } from "../../model/versions/k0s-version";
-import { upgradeTarget } from "../../model/versions/upgrade";
 import { ownershipMarkerOf } from "../identity/identity";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 import { refuse, type Refusal } from "../plans/refusal";
@@ -39,9 +38,10 @@ export function planRollback(
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
     const isRunning = host.status.state === "responding" && !hasOldProcess;
-    // A running k0s is rolled back only if the program sets both the old version and `upgrade: "in-place"`. A k0s that
+    // A running k0s is rolled back only if the program sets the old version, and permits upgrades. A k0s that
     // is down is rolled back if `k0s.version` is the old version or is unset.
-    const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
+    const desiredVersion = inputs.k0s.version ?? (isRunning ? undefined : origin.version);
+    if (isRunning && inputs.upgrade === "never") return undefined;
     if (desiredVersion !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;
     if (hasOldProcess || isSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
@@ -68,6 +68,6 @@ export function refuseRollback({ from, to }: VersionChange, reason: string): Ref
     return {
         ...refuse(`${reason}, so its data may be unreadable for ${to}`, [], "upgrade-failed"),
         stage: "rolling back the upgrade",
-        advice: `Set \`k0s.version\` to ${from} again, with \`upgrade: "in-place"\`, fix the cause and run \`pulumi up\`; or replace the node.`,
+        advice: `Set \`k0s.version\` to ${from} again, fix the cause and run \`pulumi up\`; or replace the node.`,
     };
 }

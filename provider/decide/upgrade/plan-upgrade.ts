@@ -85,8 +85,7 @@ export function upgradeProblem(
     { target, cluster, inputs }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: UpgradePathInputs },
     from: string,
 ): string | undefined {
-    if (cluster.mke)
-        return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
+    if (cluster.mke) return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; set `upgrade: "never"`';
     // An upgraded controller runs alongside the older controllers, so the step from their versions must be valid too.
     const olderVersions =
         inputs.role === "worker" ? [] : controllerVersions(cluster).filter((candidate) => isOlder(candidate, target));

@@ -1,4 +1,4 @@
-/** Without `upgrade: "in-place"`, `k0s.version` applies only to new nodes, so raising it alone upgrades nothing. */
+/** A `k0s.version` that is not the node's target version applies only to new nodes. */
 import type { ClusterFacts } from "../../model/cluster";
 import type { Drift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";

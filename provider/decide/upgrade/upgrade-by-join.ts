@@ -9,18 +9,18 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
-import { upgradeTarget } from "../../model/versions/upgrade";
+import { upgradeTarget, type VersionInputs } from "../../model/versions/upgrade";
 import { controllerVersions, oldestControllerVersion } from "./controller-versions";
 import { membershipProtocolOf } from "../etcd/membership-protocol";
 import type { Upgrade } from "./plan-upgrade";
 
-type JoiningNodeInputs = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
+type JoiningNodeInputs = Pick<NodeInputs, "role"> & VersionInputs;
 
 export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstController">;
 
 /**
  * The version with which a node may join although some controllers are older: its `upgradeTarget`, or a version that a
- * controller already runs. So a replacement can finish an upgrade without `upgrade: "in-place"`, but cannot start one.
+ * controller already runs. So any replacement can finish an upgrade, but only one with a target can start it.
  */
 export function joinTarget(inputs: JoiningNodeInputs, cluster: ClusterFacts): string | undefined {
     const version = inputs.k0s.version ?? cluster.helperController.k0sVersion;

@@ -75,6 +75,7 @@ export function readK0sctlHosts(root: Field, format: Format, report: Reporter, r
         hosts: addDrainInput ? hosts.map(addDrainInput) : hosts,
         findSourcePaths,
         resolvesBinaryPath: true,
+        foreignVersion: options.version,
     };
 }
 

@@ -68,6 +68,8 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly unpinnedKubeconfigs?: readonly StoredKubeconfig[];
     /** The URNs of the node's dependencies that Pulumi is going to create or replace. Sent only in a preview. */
     readonly pendingDependencies?: readonly string[];
+    /** The k0s versions that `hostsFromFile` has read from k0sctl or mkectl files. They start no upgrade. */
+    readonly foreignVersions?: readonly string[];
 }
 
 /** The part of `NodeIntent` that a component, such as a worker pool, sends with each of its nodes. */
@@ -132,6 +134,7 @@ export function parseIntent(value: unknown): NodeIntent {
         machine: asObject(raw.machine),
         hasSecretCommands: asBoolean(raw.hasSecretCommands),
         pendingDependencies: Array.isArray(raw.pendingDependencies) ? raw.pendingDependencies.map(String) : undefined,
+        foreignVersions: Array.isArray(raw.foreignVersions) ? raw.foreignVersions.map(String) : undefined,
         unpinnedKubeconfigs: Array.isArray(raw.unpinnedKubeconfigs)
             ? (raw.unpinnedKubeconfigs as StoredKubeconfig[])
             : undefined,

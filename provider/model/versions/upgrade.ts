@@ -26,12 +26,29 @@ export function parseUpgradeRecord(annotations: Readonly<Record<string, string>>
     return typeof owner === "string" && isStringArray(versions) ? { owner, versions } : undefined;
 }
 
-/** The version that the node should run. Undefined unless `upgrade` is "in-place". */
-export function upgradeTarget({ upgrade, k0s }: Pick<NodeInputs, "upgrade" | "k0s">): string | undefined {
-    return upgrade === "in-place" ? k0s.version : undefined;
+export type VersionInputs = Pick<NodeInputs, "k0s" | "upgrade" | "targetVersion">;
+
+/** The version that the node should run. Undefined if it keeps the one that it has. */
+export function upgradeTarget({ upgrade, k0s, targetVersion }: VersionInputs): string | undefined {
+    return upgrade === "in-place" ? k0s.version : targetVersion;
 }
 
-export type VersionInputs = Pick<NodeInputs, "k0s" | "upgrade">;
+/** True for a worker that takes its target version from the controllers. */
+export function isFollower({ k0s, targetVersion }: VersionInputs): boolean {
+    return targetVersion !== undefined && k0s.version === undefined;
+}
+
+/** A follower copies a controller's binary, because a source of its own is that of an older version. */
+export function withFollowedVersion(inputs: NodeInputs): NodeInputs {
+    const { targetVersion: version, k0s } = inputs;
+    if (version === undefined || !isFollower(inputs)) return inputs;
+    return { ...inputs, k0s: { installPath: k0s.installPath, version, allowUnknownMinor: minorOf(version) } };
+}
+
+/** For example "1.37" for v1.37.0+k0s.0. */
+export function minorOf(version: string): string {
+    return version.slice(1).split(".", 2).join(".");
+}
 
 /** Drops stored drift about a version that the inputs no longer leave unapplied. Such an edit contacts no host. */
 export function withoutOutdatedVersion(reported: readonly Drift[], inputs: VersionInputs): Drift[] {

@@ -20,6 +20,7 @@ import { newNode, type ManagedNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { reportVersionMismatch } from "../update/rolling-update";
 import { retireOldControllers } from "../upgrade/retire-controllers";
+import { withoutRollout } from "../upgrade/target-version";
 import { resourceIdOf, type JoinResult } from "./join";
 import { joinWithOverlap } from "./overlapping-join";
 import { Prefetch } from "./prefetch";
@@ -59,7 +60,8 @@ export async function create(
                 ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
                 : error;
         });
-    const outs = reportVersionMismatch(buildNodeOutputs(checkedInputs, outputs));
+    const built = buildNodeOutputs(checkedInputs, outputs);
+    const outs = reportVersionMismatch(outputs.origin === "adopted" ? await withoutRollout(run, built) : built);
     return { id, outs: unapplied ? deferUnappliedInputs(outs, unapplied, logOf(inputs)) : outs };
 }
 

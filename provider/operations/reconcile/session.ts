@@ -30,7 +30,7 @@ import type { ControllerAddress, NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import { parseLostHosts } from "../../model/recovery/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
-import { withJoinVersion } from "../../model/versions/upgrade";
+import { withFollowedVersion, withJoinVersion } from "../../model/versions/upgrade";
 import { isFirstInRun } from "../../run/once";
 import { withCredentials } from "../../run/permissions";
 import { resourceKeyOf } from "../../run/program";
@@ -105,7 +105,7 @@ export function newNode<S extends KnownNode>(
 ): ManagedNode & { readonly state: S } {
     return {
         run,
-        inputs,
+        inputs: withFollowedVersion(inputs),
         state,
         progress: newProgress(state.installedBinary),
         avoidedHelpers: [],

@@ -21,7 +21,7 @@ import { imageBundlesOf, isImageBundle } from "../../model/machine/image-bundles
 import { type StoredInputs, nodeKindOf } from "../../model/inputs";
 import { isOlder } from "../../model/versions/k0s-version";
 import { requestsMaintenance } from "../../model/rollout/maintenance";
-import { isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/versions/upgrade";
+import { isContainerdDropIn, isFollower, movesToContainerd2, upgradeTarget } from "../../model/versions/upgrade";
 import type { Participant, Rollout } from "../../run/rollout";
 import type { Run } from "../../run/run";
 import { revertUnappliedInputs } from "../../state/deferred-update";
@@ -31,6 +31,7 @@ import { needsMaintenance, withoutNewMaintenance, withPendingMaintenance } from 
 import { needsUpgrade, withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
+import type { FollowerHold } from "../upgrade/follower-hold";
 import { prepareForRollout } from "../upgrade/prepare";
 import { type AttemptResult, storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
 import { requireMachineKept, storesFirstTriggers } from "./first-triggers";
@@ -131,22 +132,36 @@ async function updateOrDefer(update: RollingUpdate, work: Exclude<UpdateWork, "p
 /** Runs an upgrade or a maintenance: prepare → wait for the turn → apply the change, or else defer it. */
 async function upgradeOrMaintain(update: RollingUpdate): Promise<UpdateResult> {
     const { run, rollout, participant, olds, newInputs } = update;
-    const markMaintenancePending = (result: UpdateResult): UpdateResult =>
-        needsMaintenance(olds, newInputs) ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
-
     const { turn, ...prepared } = await rollout.prepare(participant, () => repairAndPrepare(update));
     const { outs, origin } = prepared;
     // The repair was all that could be done. Record a maintenance that is still due.
     if (turn === undefined) {
         if (outs.status === "unreachable") requireOtherWorkerChanges(run, olds, expandControllers(newInputs));
         const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
-        return mayNeedMaintenance ? markMaintenancePending(prepared) : prepared;
+        return mayNeedMaintenance ? markMaintenancePending(update, prepared) : prepared;
     }
     const remaining = { ...update, olds: outs };
-    const result = await takeTurn(remaining, "prepared", turn);
-    if (result.kind === "blocked") return markMaintenancePending({ origin, ...(await defer(remaining, result)) });
+    if (turn.kind === "held" && turn.staysBehind) return { origin, ...(await stayBehind(remaining, turn.what)) };
+    const result = turn.kind === "held" ? turn : await takeTurn(remaining, "prepared", turn);
+    if (result.kind !== "finished")
+        return markMaintenancePending(update, { origin, ...(await defer(remaining, result)) });
     rollout.hasChangedWorker ||= participant.kind === "worker";
     return { ...result, origin };
+}
+
+export function markMaintenancePending({ olds, newInputs }: UpdateRequest, result: UpdateResult): UpdateResult {
+    return needsMaintenance(olds, newInputs) ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
+}
+
+/** Updates a follower without its upgrade. The rollout's warning gives the reason. */
+function stayBehind(update: RollingUpdate, reason: string): Promise<UpdateResult> {
+    const { run, olds } = update;
+    const { targetVersion: skippedVersion, ...inputs } = update.newInputs;
+    const entry = run.versions.find(inputs);
+    if (entry !== undefined) entry.reason = reason;
+    update.participant.log.line(`stays behind: ${reason}`, "quiet");
+    const remaining = { ...update, newInputs: { ...inputs, skippedVersion } };
+    return needsMaintenance(olds, inputs) ? upgradeOrMaintain(remaining) : updateOrDefer(remaining, "ordinary");
 }
 
 /**
@@ -154,11 +169,14 @@ async function upgradeOrMaintain(update: RollingUpdate): Promise<UpdateResult> {
  * a repair instead, and is prepared afterwards if the change is still due. Returns the node's outputs so far, and the
  * `turn` to wait for if the node is prepared.
  */
-async function repairAndPrepare(update: RollingUpdate): Promise<UpdateResult & { readonly turn?: QueuedTurn }> {
+async function repairAndPrepare(
+    update: RollingUpdate,
+): Promise<UpdateResult & { readonly turn?: QueuedTurn | FollowerHold }> {
     const { run, olds, newInputs } = update;
     const outs = withoutPendingUpgrade(olds);
-    const preparation = await prepareForRollout(newNode(run, expandControllers(newInputs), outs));
-    if (preparation.kind === "queued") return { kind: "finished", outs, turn: preparation };
+    const options = { isFollower: isFollower(newInputs) };
+    const preparation = await prepareForRollout(newNode(run, expandControllers(newInputs), outs), options);
+    if (preparation.kind !== "nothing-to-prepare") return { kind: "finished", outs, turn: preparation };
 
     const repairInputs = inputsForPreUpgradeRepair(preparation.version, outs, newInputs);
     const repaired = await updateOrDefer({ ...update, olds: outs, newInputs: repairInputs }, "repair");
@@ -168,24 +186,39 @@ async function repairAndPrepare(update: RollingUpdate): Promise<UpdateResult & {
     if (!isRepaired || !isStillDue) return repaired;
 
     const turn = await prepareForRollout(newNode(run, expandControllers(newInputs), repaired.outs), {
+        ...options,
         followsRepair: true,
     });
-    return turn.kind === "queued" ? { ...repaired, turn } : repaired;
+    return turn.kind === "nothing-to-prepare" ? repaired : { ...repaired, turn };
 }
 
 /** Leaves a blocked upgrade or maintenance to a later run, and applies the changes that need not wait. */
-async function defer(update: RollingUpdate, { what, obstacles = [] }: BlockedTurn): Promise<UpdateResult> {
+async function defer(
+    update: RollingUpdate,
+    { what, obstacles = [] }: Pick<BlockedTurn, "what" | "obstacles">,
+): Promise<UpdateResult> {
     const { rollout, participant, olds, newInputs } = update;
     const isUpgrade = needsUpgrade(olds, newInputs);
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${what}`);
     const remaining = { ...update, newInputs: inputsWhileDeferred(newInputs, olds, isUpgrade) };
-    const { changed } = inputChangesOf(olds, expandControllers(remaining.newInputs));
-    const needsHost = olds.status !== "ready" || !isStateOnlyChange(changed);
-    const result = needsHost ? await updateOrDefer(remaining, "repair") : storeInputs(remaining);
+    const result = needsHost(remaining) ? await updateOrDefer(remaining, "repair") : storeInputs(remaining);
     // A run that gets no worker done, and whose successor would not either, is not a success.
     for (const { refusal, ...obstacle } of rollout.hasChangedWorker ? [] : obstacles)
         rollout.obstacles.add(obstacle, toRefusedError({ ...refusal, adviceStatesEffect: true }, newInputs.host));
     return result;
+}
+
+/** Applies what cannot wait for a worker's upgrade, which follows later in this run. No controller restarts meanwhile. */
+export async function postponeUpgrade(request: UpdateRequest): Promise<UpdateResult> {
+    const olds = withoutPendingUpgrade(request.olds);
+    const update = rollingUpdateOf({ ...request, olds, newInputs: inputsWhileDeferred(request.newInputs, olds, true) });
+    const { rollout, participant } = update;
+    if (!needsHost(update)) return storeInputs(update);
+    return rollout.participate(participant, () => rollout.prepare(participant, () => updateOrDefer(update, "repair")));
+}
+
+function needsHost({ olds, newInputs }: UpdateRequest): boolean {
+    return olds.status !== "ready" || !isStateOnlyChange(inputChangesOf(olds, expandControllers(newInputs)).changed);
 }
 
 /**
@@ -254,8 +287,8 @@ function inputsForPreUpgradeRepair(
     requested: StoredInputs,
 ): StoredInputs {
     const repairInputs = withoutNewMaintenance(requested, outs);
-    if (upgradeTarget(repairInputs) === undefined) return repairInputs;
-    if (!movesToContainerd2(version ?? outs.k0sVersion ?? "", repairInputs.k0s.version ?? "")) return repairInputs;
+    const target = upgradeTarget(repairInputs);
+    if (target === undefined || !movesToContainerd2(version ?? outs.k0sVersion ?? "", target)) return repairInputs;
     const otherFiles = Object.entries(repairInputs.files).filter(([path]) => !isContainerdDropIn(path));
     const dropIns = Object.entries(inputsFromOutputs(outs).files).filter(([path]) => isContainerdDropIn(path));
     return { ...repairInputs, files: Object.fromEntries([...otherFiles, ...dropIns]) };
@@ -265,6 +298,7 @@ function inputsForPreUpgradeRepair(
 export function reportVersionMismatch(outs: NodeOutputs): NodeOutputs {
     const { k0sVersion } = outs;
     const targetVersion = upgradeTarget(outs);
+    if (isFollower(outs) && !needsUpgrade(outs, outs)) return { ...outs, targetVersion: undefined };
     if (targetVersion === undefined || k0sVersion === undefined || k0sVersion === targetVersion) return outs;
     const advice = isOlder(k0sVersion, targetVersion)
         ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("upgrades.md")}#deferred-nodes).`

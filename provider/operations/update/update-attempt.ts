@@ -45,6 +45,8 @@ export interface UpdateResult {
     readonly outs: NodeOutputs;
     /** Whether this update joined, adopted or rebuilt the node. Undefined if it did none of these. */
     readonly origin?: Origin | undefined;
+    /** The upgrade is left to the run's last call. */
+    readonly isHandedOver?: true;
 }
 
 /**

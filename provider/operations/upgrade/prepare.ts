@@ -25,6 +25,7 @@ import type { Session, NodeWithState } from "../reconcile/session";
 import { catchStillUnreachable } from "../update/update-attempt";
 import { inputChangesOf } from "../update/repair";
 import { type QueuedTurn, rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
+import { findFollowerHold, type FollowerHold } from "./follower-hold";
 import { planDependentUpgrades } from "./start-upgrade";
 
 /** The node is up to date, or needs an ordinary update first. */
@@ -40,8 +41,8 @@ interface NothingToPrepare {
  */
 export function prepareForRollout(
     node: NodeWithState,
-    { followsRepair = false } = {},
-): Promise<QueuedTurn | NothingToPrepare> {
+    { followsRepair = false, isFollower = false } = {},
+): Promise<QueuedTurn | NothingToPrepare | FollowerHold> {
     // The fallback if the only controller cannot start, or if a node that was unreachable is still unreachable. The
     // ordinary update then decides whether to fail or to just save the new inputs.
     const nothingToPrepare = (): NothingToPrepare => ({ kind: "nothing-to-prepare", version: undefined });
@@ -49,7 +50,7 @@ export function prepareForRollout(
     return runRounds(
         node,
         "change",
-        (session) => checkAndStage(session, node.state, followsRepair),
+        (session) => checkAndStage(session, node.state, { followsRepair, isFollower }),
         nothingToPrepare,
     ).catch(catchStillUnreachable(node.state, nothingToPrepare));
 }
@@ -61,13 +62,15 @@ export function prepareForRollout(
 async function checkAndStage(
     session: Session,
     olds: NodeOutputs,
-    followsRepair: boolean,
-): Promise<RoundOutcome<QueuedTurn | NothingToPrepare>> {
+    { followsRepair, isFollower }: Readonly<Record<"followsRepair" | "isFollower", boolean>>,
+): Promise<RoundOutcome<QueuedTurn | NothingToPrepare | FollowerHold>> {
     const gather = (): Promise<Facts> => gatherFacts(session, "upgrade");
     const decide = (found: Facts): UpdatePlan | Refusal => decideUpdate(found, inputChangesOf(olds, found.inputs));
     const { facts, plan } = followsRepair
         ? await planUntilStable(session, gather, decide)
         : await gather().then((found) => ({ facts: found, plan: decide(found) }));
+    const hold = isFollower ? await findFollowerHold(session, facts) : undefined;
+    if (hold !== undefined) return { done: hold };
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };

@@ -6,6 +6,7 @@
  * its dependents beforehand: it checks their compatibility, and copies the k0s binary and image bundles to them.
  */
 import { rowLog } from "../../basics/diagnostics";
+import { reasonOf, recover } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import { planUpgradePreparation, type SkippedPreparation } from "../../decide/join/early-copy";
 import { refuseLateRemovals } from "../../decide/removal/late-removals";
@@ -17,8 +18,9 @@ import type { NodeInputs } from "../../model/inputs";
 import type { DeclaredDependent } from "../../model/program/intent";
 import { containsCiphertext } from "../../model/program/stack-state";
 import { isObject } from "../../model/raw-object";
-import { upgradeTarget } from "../../model/versions/upgrade";
+import { isFollower, upgradeTarget, withFollowedVersion } from "../../model/versions/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
+import { findMissingSupply } from "../../stages/upgrade/follower-supplies";
 import { diagnosticRowOf } from "../../state/outputs";
 import { readStoredNodes } from "../inventory/lists";
 import { validDependentInputs, inputsOfDependent } from "../reconcile/dependents";
@@ -26,6 +28,8 @@ import { hostOperationOf } from "../reconcile/operation";
 import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import type { Session } from "../reconcile/session";
 import type { ReconcileRound } from "../reconcile/task";
+import { suppliesOf } from "./follower-hold";
+import { withVersionFromState } from "./target-version";
 
 const PARALLEL_PROBES = 64;
 
@@ -33,10 +37,12 @@ const LATE_BUNDLES_WARNING =
     "its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
 /** Returns the dependents to prepare. `session` holds the controller's inputs and connections. */
-export function planDependentUpgrades(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
+export async function planDependentUpgrades(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
     const { run, inputs } = session;
     const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
-    const workerTargetVersions = validDependentInputs(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
+    const decided = await Promise.all(validDependentInputs(workers, inputs).map((one) => withVersion(session, one)));
+    // A follower waits for the next run instead.
+    const workerTargetVersions = decided.flatMap((worker) => (isFollower(worker) ? [] : (upgradeTarget(worker) ?? [])));
     const component = run.program.componentOf(inputs);
     // Pulumi runs deletes last, so a controller that was removed from `hosts` keeps its old version until the run ends.
     // Refuse if the upgraded kubelets would be a minor version ahead of that controller's API server.
@@ -61,6 +67,10 @@ export async function prepareUpgradeByJoin(round: ReconcileRound): Promise<void>
         plan: { host: facts.host },
     });
     await prepareDependents(operation, upgrade, await planDependentUpgrades(session, facts.cluster));
+}
+
+async function withVersion({ run, inputs }: Session, dependent: NodeInputs): Promise<NodeInputs> {
+    return { ...dependent, ...(await withVersionFromState(run, { ...dependent }, inputs)) };
 }
 
 /** The dependents that are due for an upgrade. Warns about those that cannot be prepared. */
@@ -89,10 +99,11 @@ async function findPendingUpgrade(
     dependent: DeclaredDependent,
     session: Session,
 ): Promise<DependentUpgrade | SkippedPreparation | undefined> {
-    const inputs = inputsOfDependent(dependent, session.inputs);
-    if ("skipped" in inputs) return inputs;
+    const declared = inputsOfDependent(dependent, session.inputs);
+    if ("skipped" in declared) return declared;
+    const inputs = await withVersion(session, declared);
     if (upgradeTarget(inputs) === undefined) return undefined;
-    const machine = await tryConnectAndProbe(session.run, inputs);
+    const machine = await tryConnectAndProbe(session.run, withFollowedVersion(inputs));
     if ("skipped" in machine) return machine;
     const pending = planUpgradePreparation(
         machine.hostFacts,
@@ -101,7 +112,13 @@ async function findPendingUpgrade(
     );
     if (pending === undefined || "skipped" in pending) return pending;
     const withFiles = { ...machine, previousFiles: await readStoredFiles(session, dependent) };
-    return { machine: withFiles, ...pending };
+    if (!isFollower(inputs)) return { machine: withFiles, ...pending };
+    // A follower that stays behind refuses nothing, and only receives its bundles.
+    const prepared = findMissingSupply(machine, suppliesOf(session)).then((reason) => ({
+        machine: withFiles,
+        change: reason === undefined ? pending.change : undefined,
+    }));
+    return recover(prepared, "any", (error) => ({ skipped: reasonOf(error) }));
 }
 
 /** Pulumi has not shown the dependent's state yet. Undefined if the exported state is unreadable, or has secret files. */

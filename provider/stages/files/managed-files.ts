@@ -231,7 +231,12 @@ export async function bundlesInUse(
     const bundles = paths.filter((path) => isImageBundle(path, inputs));
     // The path of the binary that the k0s service runs.
     const binary = hostFacts.units[kind]?.args[0];
-    if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
+    if (
+        bundles.length === 0 ||
+        binary === undefined ||
+        (inputs.upgrade !== "in-place" && inputs.targetVersion === undefined)
+    )
+        return [];
     const targetVersion = inputs.k0s.version;
     // A missing version may hide a pending upgrade, so keep the bundles. For example, if a worker requests 1.36 while
     // the controllers still run 1.35, `withJoinVersion` temporarily removes `k0s.version` from the worker's inputs.

@@ -52,12 +52,12 @@ export const installJoinBinary = loggedStage(
 
 /**
  * Writes the binary for a join. The default source is the official k0s release if the helper has another architecture,
- * or if it has another version and the `upgrade` input is set.
+ * or if it has another version and the node may be upgraded.
  */
 export function transferJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
     const { inputs } = operation;
     return transferBinary(operation, path, deadline, () => {
-        const isUpgrade = inputs.upgrade !== undefined && !isHelperCompatible(operation);
+        const isUpgrade = (inputs.upgrade ?? inputs.targetVersion) !== undefined && !isHelperCompatible(operation);
         if (!isUpgrade && !needsOtherBuild(operation))
             return copyBinaryFrom(helperBinary(operation), operation, path, deadline);
         return downloadRelease(operation, joinVersionOf(operation), path, deadline).catch((error: unknown) => {

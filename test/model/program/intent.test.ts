@@ -12,6 +12,7 @@ describe("parseIntent", () => {
         deleteBeforeReplace: false,
         machine: { nodeName: "w1" },
         hasSecretCommands: true,
+        foreignVersions: ["v1.37.4+k0s.0"],
         unpinnedKubeconfigs: [{ urn: "urn", clusterId: "id", server: "https://c1:6443", isOfUnpinnedProvider: true }],
         pendingDependencies: ["urn:pulumi:vm"],
         hosts: '[{"key":"w1"}]',

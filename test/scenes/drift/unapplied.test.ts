@@ -48,7 +48,7 @@ describeScenes("a declared value that was never applied", __filename, [
         start,
         async play(scene: Scene) {
             publishRelease(scene.sim, NEWER);
-            await scene.up({ all: { k0s: { version: NEWER } } });
+            await scene.up({ all: { k0s: { version: NEWER }, upgrade: "never" } });
             await assertJobFails(scene);
             const advice = `To upgrade, set \`upgrade: "in-place"\`; otherwise set \`k0s.version\` to ${K0S_VERSION}`;
             const sentence = `not repaired by up: \`k0s.version\` is ${NEWER}, which no node runs. ${advice}`;
@@ -64,7 +64,7 @@ describeScenes("a declared value that was never applied", __filename, [
         start,
         async play(scene) {
             publishRelease(scene.sim, NEWER);
-            await scene.up({ all: { k0s: { version: NEWER } }, plane: { upgrade: "in-place" } });
+            await scene.up({ all: { k0s: { version: NEWER } }, args: { pool: { upgrade: "never" } } });
             await assertClean(scene);
         },
     },

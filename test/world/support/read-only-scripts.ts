@@ -6,6 +6,7 @@ export const READ_ONLY_SCRIPTS: ReadonlySet<string> = new Set([
     "exists",
     "describe-files",
     "list-files",
+    "list-images",
     "list-listeners",
     "service-state",
     "journal",
