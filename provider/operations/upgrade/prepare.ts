@@ -26,6 +26,7 @@ import { catchStillUnreachable } from "../update/update-attempt";
 import { inputChangesOf } from "../update/repair";
 import { type QueuedTurn, rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
 import { findFollowerHold, type FollowerHold } from "./follower-hold";
+import { checkRemainingHosts } from "./remaining-hosts";
 import { planDependentUpgrades } from "./start-upgrade";
 
 /** The node is up to date, or needs an ordinary update first. */
@@ -83,6 +84,8 @@ async function checkAndStage(
         plan,
         plan.upgrade?.isFirstController ? await openOtherHosts(session, operation) : NO_OTHER_HOSTS,
     );
+    if (plan.upgrade?.isFirstController && plan.upgrade.restart)
+        await checkRemainingHosts(session, operation, plan.upgrade);
     // If the maintenance commands have yet to run, record the node's history of maintenance IDs in an annotation. A
     // node that joins later uses that history to recognise a revert to an older ID.
     if (plan.maintenance?.nextStep === "commands") await publishMaintenanceIds(operation, plan.maintenance);

@@ -1,8 +1,9 @@
 /** k0s 1.37 does not start a kubelet on a host without a name server, which 1.36 accepts. */
 import assert from "node:assert/strict";
+import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
-import type { SharedInputs } from "../../world/engine/scene-program";
+import type { SceneProgram, SharedInputs } from "../../world/engine/scene-program";
 import { isRestart, runningVersion, upgradeTo } from "../../world/support/upgrade";
 
 const V37 = "v1.37.4+k0s.0";
@@ -20,6 +21,15 @@ async function assertRefused(scene: Scene, name: string, changes: Parameters<Sce
     return errors;
 }
 
+function withDependsOn(inputs: SharedInputs): NonNullable<SceneProgram["declare"]> {
+    return (shared, hosts) => {
+        const [c1 = "", w1 = ""] = [hosts("cp")["n1"], hosts("pool")["n1"]];
+        const cluster = { controllers: [c1] };
+        const dependsOn = new MkeControllerNode("c1", { ...shared, cluster, host: c1 });
+        return [dependsOn, new MkeWorkerNode("w1", { ...shared, ...inputs, cluster, host: w1 }, { dependsOn })];
+    };
+}
+
 describeScenes("a host that the new k0s rejects", __filename, [
     {
         title: "refuses the upgrade of components before any restart, until the host is corrected",
@@ -30,6 +40,30 @@ describeScenes("a host that the new k0s rejects", __filename, [
             scene.sim.getHost("w1").files.write(RESOLV_CONF, NAME_SERVER);
             await scene.up({ all });
             assert.equal(runningVersion(scene.sim.getHost("w1")), V37);
+        },
+    },
+    {
+        title: "refuses the upgrade before any restart if it is that of a worker that follows its controllers",
+        start: { ...START, plain: true },
+        async play(scene) {
+            const plane = { k0s: upgradeTo(scene.sim, V37).k0s };
+            await assertRefused(scene, "w1", { plane });
+            scene.sim.getHost("w1").files.write(RESOLV_CONF, NAME_SERVER);
+            await scene.up({ plane });
+            assert.equal(runningVersion(scene.sim.getHost("w1")), V37);
+        },
+    },
+    {
+        title: "refuses the upgrade although Pulumi has not shown its worker, until that worker has opted out",
+        start: { ...START, declare: withDependsOn({}) },
+        async play(scene) {
+            const all = { k0s: upgradeTo(scene.sim, V37).k0s };
+            assert.match(await assertRefused(scene, "w1", { all }), /in an `up` that keeps the version/);
+            assert.deepEqual(scene.sim.getHost("w1").files.list("/usr/local/bin"), ["k0s"]);
+            const declare = withDependsOn({ upgrade: "never" });
+            await scene.up({ declare });
+            await scene.up({ declare, all });
+            assert.equal(runningVersion(scene.sim.getHost("c1")), V37);
         },
     },
     {
