@@ -138,7 +138,7 @@ function stageAndValidate(
         return [
             step(stageUpgradeBinary, change, source),
             step(validateSettings, change, previous && { operation: { ...inCluster, ...machine }, previous }),
-            step(checkSysinfo, change),
+            step(checkSysinfo, change, previous?.installFlags ?? []),
         ];
     };
 }

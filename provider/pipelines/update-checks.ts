@@ -90,11 +90,11 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
     binary: {
         name: "the new k0s binary",
         requiredAccess: "write",
-        steps: (operation, { upgrade, changes: { settings }, source }) => [
+        steps: (operation, { upgrade, changes: { settings, previous }, source }) => [
             source.captureFrom(stageUpgradeBinary, upgrade, source.value),
             concurrently<HostOperation>(
                 step(validateSettings, upgrade, settings && { operation, previous: settings }),
-                step(checkSysinfo, upgrade),
+                step(checkSysinfo, upgrade, previous.installFlags),
             ),
         ],
     },

@@ -7,7 +7,6 @@ import { Deadline } from "../../basics/deadline";
 import { reasonOf, recover } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import { settleAll } from "../../basics/settle-all";
-import { k0sUnitOf } from "../../decide/identity/scenario";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { planUpgradePreparation } from "../../decide/join/early-copy";
 import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
@@ -57,7 +56,7 @@ export async function checkRemainingHosts(
         const due = await findDueNode(session, node, upgrade);
         if (due === undefined) return;
         await recover(checkHost(session, node, due, getSource), "any", (error) => {
-            if (error.topic === "upgrade-refused") throw due.isSeen ? error : error.withAddedAdvice(UNSEEN_ADVICE);
+            if (error.topic === "upgrade-refused") throw due.previous ? error : error.withAddedAdvice(UNSEEN_ADVICE);
             logOf(due.inputs).line(`not checked before the controllers' upgrade: ${reasonOf(error)}`);
         });
     };
@@ -66,10 +65,10 @@ export async function checkRemainingHosts(
 }
 
 interface DueNode {
-    /** Unless `isSeen`, these are the controller's, because the nodes of a program usually share their inputs. */
+    /** Without `previous`, these are the controller's, because the nodes of a program usually share their inputs. */
     readonly inputs: NodeInputs;
-    readonly isSeen: boolean;
-    readonly previousFiles?: NodeInputs["files"];
+    /** The stored inputs, if Pulumi has shown the node to this run. */
+    readonly previous?: Pick<NodeInputs, "files" | "installFlags">;
 }
 
 /** Undefined if the node checks itself in time, or is not upgraded in this run. */
@@ -84,9 +83,7 @@ async function findDueNode(
     if (step !== "stored" && outs !== undefined && news !== undefined) {
         const inputs = expandControllers((await withTargetVersion(run, outs, news)) as unknown as StoredInputs);
         const isWaiting = isFollower(inputs) ? step !== "replacing" : step === "planned";
-        return isWaiting && upgradeTarget(inputs) === to
-            ? { inputs, isSeen: true, previousFiles: outs.files }
-            : undefined;
+        return isWaiting && upgradeTarget(inputs) === to ? { inputs, previous: outs } : undefined;
     }
     const declared = run.program.resourceOf({ role: kind, owner });
     const stays = host !== undefined && declared !== undefined && (declared.host ?? host) === host;
@@ -94,13 +91,13 @@ async function findDueNode(
     const keepsVersion = upgrade === "never" || ![undefined, from, to].includes(declaredVersion(resource.outputs));
     if (!stays || keepsVersion || willCheck(readPulumiCommand(), resource.urn) === false) return undefined;
     const sibling = siblingInputs(run, own, clusterId, { host, owner, dataDir: asString(dataDir) ?? own.dataDir });
-    return { inputs: { ...sibling, role: role as Role, files: own.files }, isSeen: false };
+    return { inputs: { ...sibling, role: role as Role, files: own.files } };
 }
 
 async function checkHost(
     session: Session,
     { token, resource }: StoredNode,
-    { inputs, isSeen, previousFiles }: DueNode,
+    { inputs, previous }: DueNode,
     getSource: () => Promise<BinarySource>,
 ): Promise<void> {
     const hostKey = asString(resource?.outputs["hostKey"]);
@@ -109,16 +106,14 @@ async function checkHost(
     const { clusterId } = session.cluster.helperControllerFacts;
     const preparation = planUpgradePreparation(opened.hostFacts, opened.inputs, clusterId);
     const change = preparation === undefined || "skipped" in preparation ? undefined : preparation.change;
-    // A node whose inputs are unknown is assumed to keep its flags.
-    const keptFlags = isSeen ? [] : (k0sUnitOf(opened.hostFacts)?.args ?? []);
-    const installFlags = [...keptFlags, ...inputs.installFlags];
-    const machine = { ...opened, inputs: { ...opened.inputs, installFlags }, previousFiles };
-    if (change === undefined || ignoresPreflight(machine)) return;
-    if (!isSeen || !isFollower(inputs)) return checkWithTemporaryCopy(machine, await getSource());
+    const machine = { ...opened, previousFiles: previous?.files };
+    const previousFlags = previous?.installFlags ?? [];
+    if (change === undefined || ignoresPreflight(machine, previousFlags)) return;
+    if (previous === undefined || !isFollower(inputs)) return checkWithTemporaryCopy(machine, await getSource());
     // A follower that stays behind refuses nothing. Any other would copy this very binary later.
     if ((await findMissingSupply(machine, suppliesOf(session))) !== undefined) return;
     await stageUpgradeBinary(machine, change, await getSource());
-    await checkSysinfo(machine, change);
+    await checkSysinfo(machine, change, previousFlags);
 }
 
 /** The node may have a source of its own, so this copy must not pass for its staged binary. */

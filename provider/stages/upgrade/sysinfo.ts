@@ -1,7 +1,6 @@
 /** Asks the new k0s binary whether it would start on a host. Its pre-flight checks change from release to release. */
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { isFlagEnabled } from "../../model/machine/flags";
 import { desiredSha256 } from "../../model/options/files";
@@ -14,26 +13,31 @@ import { CHECK_SECONDS } from "../timing";
 import { stagedBinaryPath } from "./binary";
 
 const STAGE = "running the new k0s's pre-flight checks";
+const IGNORE_FLAG = "--ignore-pre-flight-checks";
 
-export type SysinfoTarget = HostContext & Pick<Operation, "previousFiles">;
+type SysinfoTarget = HostContext & Pick<Operation, "previousFiles">;
 
 /** Call once the binary is staged. An interrupted run may already have moved it into place. */
 export const checkSysinfo = stage(
     STAGE,
     CHECK_SECONDS,
-    async (machine: SysinfoTarget, { binary, to }: VersionChange, deadline: Deadline) => {
-        if (ignoresPreflight(machine)) return nothingToDo("k0s ignores them on this node");
+    async (
+        machine: SysinfoTarget,
+        { binary, to }: VersionChange,
+        previousFlags: readonly string[],
+        deadline: Deadline,
+    ) => {
+        if (ignoresPreflight(machine, previousFlags)) return nothingToDo("k0s ignores them on this node");
         const staged = stagedBinaryPath(binary);
         const isStaged = await machine.target.exists(staged, deadline);
         return requireAcceptedHost(machine, { path: isStaged ? staged : binary, version: to }, deadline);
     },
 );
 
-/** Whether the service has the flag after the update, which may add or remove it through `installFlags`. */
-export function ignoresPreflight({ hostFacts, kind, inputs }: HostContext): boolean {
-    const { flags: managed = [] } = ownershipMarkerOf(hostFacts) ?? {};
-    const unmanaged = (hostFacts.units[kind]?.args ?? []).filter((flag) => !managed.includes(flag));
-    return isFlagEnabled([...unmanaged, ...inputs.installFlags], "--ignore-pre-flight-checks");
+/** Whether the service has the flag after the update. `previousFlags` is the previous value of `installFlags`. */
+export function ignoresPreflight({ hostFacts, kind, inputs }: HostContext, previousFlags: readonly string[]): boolean {
+    const kept = isFlagEnabled(previousFlags, IGNORE_FLAG) ? [] : (hostFacts.units[kind]?.args ?? []);
+    return isFlagEnabled([...kept, ...inputs.installFlags], IGNORE_FLAG);
 }
 
 export async function requireAcceptedHost(

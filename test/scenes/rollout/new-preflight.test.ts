@@ -9,6 +9,7 @@ import { isRestart, runningVersion, upgradeTo } from "../../world/support/upgrad
 const V37 = "v1.37.4+k0s.0";
 const RESOLV_CONF = "/etc/resolv.conf";
 const NAME_SERVER = "nameserver 192.0.2.53\n";
+const IGNORE = "--ignore-pre-flight-checks";
 const START = { cp: "c1", pools: { pool: "w1" } };
 
 async function assertRefused(scene: Scene, name: string, changes: Parameters<Scene["tryUp"]>[0]): Promise<string> {
@@ -72,8 +73,15 @@ describeScenes("a host that the new k0s rejects", __filename, [
         async play(scene) {
             const all = upgradeTo(scene.sim, V37);
             assert.match(await assertRefused(scene, "w1", { all }), /add `--ignore-pre-flight-checks` to its/);
-            await scene.up({ all, per: { w1: { installFlags: ["--ignore-pre-flight-checks"] } } });
+            await scene.up({ all, per: { w1: { installFlags: [IGNORE] } } });
             assert.equal(runningVersion(scene.sim.getHost("w1")), V37);
+        },
+    },
+    {
+        title: "refuses the upgrade if the same run removes --ignore-pre-flight-checks from an adopted node",
+        start: { cp: "c1", plane: { installFlags: [IGNORE] }, installedWith: { c1: [`${IGNORE}=true`] } },
+        async play(scene) {
+            await assertRefused(scene, "c1", { all: upgradeTo(scene.sim, V37), plane: { installFlags: [] } });
         },
     },
     {
