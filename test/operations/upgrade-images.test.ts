@@ -110,6 +110,10 @@ describe("image bundles in an upgrade", function () {
             await update("c1", target);
             addDaemonSet(sim.cluster, "kube-proxy");
             sim.getHost("w1").missingImages.add("kube-proxy");
+            const hadOldBundle: boolean[] = [];
+            sim.onEvent((event) => {
+                if (isRestart(event)) hadOldBundle.push(imagesOn("w1").includes("old"));
+            });
             await assert.rejects(
                 update("w1", { ...target, ...bundle(name, "new"), timeouts: { ready: 2 } }),
                 (error: Error & { properties: RawObject }) => {
@@ -117,19 +121,16 @@ describe("image bundles in an upgrade", function () {
                     return error.message.includes("ErrImageNeverPull");
                 },
             );
-            assert.deepEqual([imagesOn("w1"), imagesOn("w1", RETIRED)], [["new"], ["old"]]);
+            assert.deepEqual([imagesOn("w1"), imagesOn("w1", RETIRED)], [["new", "old"], []]);
             const since = sim.events.length;
 
             sim.getHost("w1").missingImages.clear();
-            const hadOldBundle: boolean[] = [];
-            sim.onEvent((event) => {
-                if (isRestart(event)) hadOldBundle.push(imagesOn("w1").includes("old"));
-            });
+            syncSystemPods(sim.cluster, sim.getHost("w1"), "w1");
             newRun();
             await update("w1", { ...target, k0s: { version: K0S_VERSION }, ...bundle("a.tar", "old") });
             assert.deepEqual(
                 [nodes.w1.outs["k0sVersion"], hadOldBundle, imagesOn("w1")],
-                [K0S_VERSION, [true], ["old"]],
+                [K0S_VERSION, [false, true], ["old"]],
             );
             assert.deepEqual(sim.getHost("w1").files.list(IMAGES), ["a.tar"]);
             assert.ok(!sim.events.slice(since).some(({ detail }) => detail === "upload-finish"));
@@ -249,22 +250,23 @@ describe("image bundles in an upgrade", function () {
             );
         });
 
-    it("starts the old k0s with the old bundle if only the version is reverted", async () => {
+    it("starts the old k0s with the old bundle after a failed patch, and deletes it if only the version is reverted", async () => {
         const inputs = { ...(await start()), ...bundle("a.tar", "new") };
         const { sim } = world;
         await update("c1", inputs);
         addDaemonSet(sim.cluster, "kube-proxy");
         sim.getHost("w1").missingImages.add("kube-proxy");
-        await assert.rejects(update("w1", { ...inputs, timeouts: { ready: 2 } }), /ErrImageNeverPull/);
-
-        sim.getHost("w1").missingImages.clear();
         const atRestart: string[][] = [];
         sim.onEvent((event) => {
             if (isRestart(event)) atRestart.push(imagesOn("w1"));
         });
+        await assert.rejects(update("w1", { ...inputs, timeouts: { ready: 2 } }), /ErrImageNeverPull/);
+
+        sim.getHost("w1").missingImages.clear();
+        syncSystemPods(sim.cluster, sim.getHost("w1"), "w1");
         newRun();
         await update("w1", { ...inputs, k0s: { version: K0S_VERSION } });
-        assert.deepEqual([atRestart, imagesOn("w1")], [[["new", "old"]], ["new"]]);
+        assert.deepEqual([atRestart, imagesOn("w1")], [[["new"], ["new", "old"]], ["new"]]);
     });
 
     it("overwrites the waiting bundle of a refused upgrade with the corrected one", async () => {

@@ -170,13 +170,14 @@ describeOverSshd("a host over a real sshd", (scene) => {
                     // Ended meanwhile.
                 }
             }
-            response.end("#!/bin/sh\necho v1.2.3\n");
+            response.end(`#!/bin/sh\n[ "$*" = "version --json" ] && echo '{"containerd":"2.3.8"}' || echo v1.2.3\n`);
         }).listen(0, HOST);
         await new Promise((resolve) => server.once("listening", resolve));
         const url = `http://user:very-secret@${HOST}:${(server.address() as AddressInfo).port}/k0s?sig=a"b`;
         const file = join(scene.directory, "k0s");
         await scene.host.downloadExecutable(url, file, undefined, soon());
         assert.equal(await scene.host.k0sVersion(file, soon()), "v1.2.3");
+        assert.deepEqual(await scene.host.k0sComponents(file, soon()), { containerd: "2.3.8" });
         assert.ok(commandLines.includes("curl") && !commandLines.includes("very-secret"));
         await assert.rejects(
             scene.host.downloadExecutable(url, file, "00".repeat(32), soon()),

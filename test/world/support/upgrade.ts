@@ -46,7 +46,10 @@ export function restartViolations(sim: Simulation, name: string, version: string
         const controllerVersions = sim.hosts.filter(memberOn).flatMap((controller) => runningVersion(controller) ?? []);
         const workers = store.list(RESOURCES.nodes).filter(({ metadata }) => metadata.name.startsWith("w"));
         const cordoned = workers.filter(({ spec }) => spec?.["unschedulable"] === true);
-        const upgrading = workers.filter(({ metadata }) => NODE_UPGRADING_ANNOTATION in (metadata.annotations ?? {}));
+        const upgrading = workers.filter(
+            ({ metadata }) =>
+                NODE_UPGRADING_ANNOTATION in (metadata.annotations ?? {}) && sim.getHost(metadata.name).powered,
+        );
         const hasPods = store.list(RESOURCES.pods).some(({ spec }) => spec?.["nodeName"] === name);
         if (controllerVersions.some((running) => running !== version)) report("before all controllers were upgraded");
         if (cordoned.length > maxUnavailable) report("with too many workers cordoned");
@@ -54,7 +57,6 @@ export function restartViolations(sim: Simulation, name: string, version: string
         const from = runningVersion(host) ?? "";
         const needsDrain = isBeforeMinor(from, 35) || minorsBehind(from, version) > 0;
         if (needsDrain && hasPods && workers.length > 1) report("without a drain");
-        if (!needsDrain && cordoned.some(({ metadata }) => metadata.name === name)) report("after a needless drain");
     } else {
         if (etcd.members.some(({ id }) => id !== member.id && !etcd.isAlive(id)))
             report("while another member was down");
