@@ -9,11 +9,12 @@ import {
     type VersionRequest,
 } from "../../decide/upgrade/target-version";
 import type { ClusterFacts } from "../../model/cluster";
+import { DATA_DIR } from "../../model/machine/flags";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { parseLifecycle } from "../../model/program/intent";
 import { previewsLive } from "../../model/program/preview-mode";
-import { asKnownString, type RawObject, stringify } from "../../model/raw-object";
+import { asKnownString, asString, type RawObject, stringify } from "../../model/raw-object";
 import { isFollower } from "../../model/versions/upgrade";
 import { parseResourceId } from "../../run/program";
 import type { Run } from "../../run/run";
@@ -84,11 +85,8 @@ async function readRecords(run: Run, owner: string): Promise<NodeOutputs[]> {
     const stored = await readStoredNodes(run, owner);
     if ("unreadable" in stored) return [];
     return outputsByState.getOrInsertComputed(stored, () => {
-        // A secret version is not readable here.
         const nodes = stored.nodes.flatMap(({ resource }) =>
-            resource === undefined || resource.isPendingDelete
-                ? []
-                : readNodeOutputs({ ...resource.outputs, k0s: { version: declaredVersion(resource.outputs) } }),
+            resource === undefined || resource.isPendingDelete ? [] : withoutSecrets(resource.outputs),
         );
         for (const outs of nodes) {
             const isSeen = run.versions.list("controller").some((entry) => entry.outs.owner === outs.owner);
@@ -97,6 +95,12 @@ async function readRecords(run: Run, owner: string): Promise<NodeOutputs[]> {
         }
         return nodes;
     });
+}
+
+/** A secret is not readable in the exported state. */
+function withoutSecrets(outputs: RawObject): NodeOutputs {
+    const dataDir = asString(outputs["dataDir"]) ?? DATA_DIR;
+    return readNodeOutputs({ ...outputs, dataDir, k0s: { version: declaredVersion(outputs) } });
 }
 
 type ClusterView = Pick<ClusterFacts, "mke" | "nodes">;
