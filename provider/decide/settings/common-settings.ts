@@ -7,11 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { joinFlagValues, splitFlag } from "../../model/machine/flags";
 import { environmentHash } from "../../model/options/environment";
 import { type RawObject, isObject, isStringArray, objectOrEmpty } from "../../model/raw-object";
 import { compareSettingValues } from "../../model/settings/changes";
 import { formatPath, listFields, readField, withField } from "../../model/settings/config-fields";
+import { parseRawArgs, replaceRawArgValue } from "../../model/settings/raw-args";
 import { isBelowAny } from "../../model/settings/table";
 
 /** Settings whose value is a comma-separated list of names that a release may remove. */
@@ -112,17 +112,19 @@ function withoutRemovedEntries(old: readonly RawObject[], edited: readonly RawOb
 }
 
 function withoutRemovedArguments(old: readonly string[], edited: readonly string[]): string[] {
-    const editedFlags = joinFlagValues(edited).map(splitFlag);
-    return joinFlagValues(old).flatMap((flag) => {
-        const { name, value } = splitFlag(flag);
-        const values = editedFlags.filter((other) => other.name === name).map((other) => other.value);
+    const editedArguments = parseRawArgs(edited);
+    const wordsOf = (text: string): string[] => text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
+    return parseRawArgs(old).flatMap((argument) => {
+        const { name, value = "", tokens } = argument;
+        const values = editedArguments.filter((other) => other.name === name).map((other) => other.value ?? "");
         if (values.length === 0) return [];
+        if (values.includes(value)) return tokens;
         // Such a flag has the arguments of a component.
         const common = name.endsWith("-extra-args")
-            ? withoutRemovedArguments(value.split(" "), values.join(" ").split(" ")).join(" ") || undefined
+            ? withoutRemovedArguments(wordsOf(value), values.flatMap(wordsOf)).join(" ") || undefined
             : withoutRemovedNames(name, value, values.join(","));
         if (common === undefined) return [];
-        return common === value ? flag : `${name}=${common}`;
+        return common === value ? tokens : replaceRawArgValue(argument, common);
     });
 }
 

@@ -7,6 +7,7 @@
  */
 import { rowLog } from "../../basics/diagnostics";
 import { reasonOf, recover } from "../../basics/errors";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { Queue } from "../../basics/queue";
 import { planUpgradePreparation, type SkippedPreparation } from "../../decide/join/early-copy";
 import { refuseLateRemovals } from "../../decide/removal/late-removals";
@@ -111,23 +112,33 @@ async function findPendingUpgrade(
         session.cluster.helperControllerFacts.clusterId,
     );
     if (pending === undefined || "skipped" in pending) return pending;
-    const withFiles = { ...machine, previousFiles: await readStoredFiles(session, dependent) };
-    if (!isFollower(inputs)) return { machine: withFiles, ...pending };
+    const {
+        files: previousFiles,
+        installFlags = inputs.installFlags,
+        k0sConfig,
+    } = await readStoredInputs(session, dependent);
+    const storedSettings = { installFlags, taints: inputs.taints, ...omitUndefined({ k0sConfig }) };
+    const known = { machine: { ...machine, previousFiles }, storedSettings };
+    if (!isFollower(inputs)) return { ...known, ...pending };
     // A follower that stays behind refuses nothing, and only receives its bundles.
     const prepared = findMissingSupply(machine, suppliesOf(session)).then((reason) => ({
-        machine: withFiles,
+        ...known,
         change: reason === undefined ? pending.change : undefined,
     }));
     return recover(prepared, "any", (error) => ({ skipped: reasonOf(error) }));
 }
 
-/** Pulumi has not shown the dependent's state yet. Undefined if the exported state is unreadable, or has secret files. */
-async function readStoredFiles(
+/** Pulumi has not shown the dependent's state yet. Omits what the exported state lacks, or has as a secret. */
+async function readStoredInputs(
     { run }: Session,
     { kind, owner }: DeclaredDependent,
-): Promise<NodeInputs["files"] | undefined> {
+): Promise<Partial<Pick<NodeInputs, "files" | "installFlags" | "k0sConfig">>> {
     const stored = await readStoredNodes(run, owner);
-    if ("unreadable" in stored) return undefined;
-    const files = stored.nodes.find((node) => node.kind === kind && node.owner === owner)?.resource?.outputs["files"];
-    return isObject(files) && !containsCiphertext(files) ? (files as NodeInputs["files"]) : undefined;
+    if ("unreadable" in stored) return {};
+    const outputs = stored.nodes.find((node) => node.kind === kind && node.owner === owner)?.resource?.outputs ?? {};
+    return Object.fromEntries(
+        Object.entries(outputs)
+            .filter(([, value]) => isObject(value) || Array.isArray(value))
+            .filter(([, value]) => !containsCiphertext(value)),
+    );
 }

@@ -19,7 +19,7 @@ const ROWS: Readonly<Record<string, readonly [Settings, Settings, Settings]>> = 
     "lack a name that is dropped from an argument's list": [
         api({ extraArgs: { "feature-gates": "A=true,B=true" }, rawArgs: ["--dropped", "1", "--changed", "1"] }),
         api({ extraArgs: { "feature-gates": "B=false,C=true" }, rawArgs: ["--changed=2"] }),
-        api({ extraArgs: { "feature-gates": "B=true" }, rawArgs: ["--changed=1"] }),
+        api({ extraArgs: { "feature-gates": "B=true" }, rawArgs: ["--changed", "1"] }),
     ],
     "include a null that removes another tool's value": [
         {},
@@ -37,7 +37,7 @@ const ROWS: Readonly<Record<string, readonly [Settings, Settings, Settings]>> = 
         api({ extraArgs: { [KEYS]: "/keys" } }),
     ],
     "lack dropped flags, also those of the kubelet": [
-        flags("--debug", "--profile=a", "--kubelet-extra-args=--dropped=1 --v=2"),
+        flags("--debug", "--profile=a", "--kubelet-extra-args=--dropped='a b' --v=2"),
         flags("--profile=b", "--kubelet-extra-args=--v=3 --added=1", "--verbose"),
         flags("--profile=a", "--kubelet-extra-args=--v=2"),
     ],

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { stringify } from "yaml";
 import { ENVIRONMENT_PATH } from "../../../provider/adapters/k0s/environment";
+import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { withField } from "../../../provider/model/settings/config-fields";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import { isScript, type Matcher, serviceActionOf } from "../../world/engine/events";
@@ -215,6 +216,12 @@ describeScenes("one edit of the version and the settings", __filename, [
             const withFlag = { args: { pool: { installFlags: ["--debug"] } } };
             await scene.up({ ...withFlag, plane: { k0sConfig: { spec: { storage: { etcd } } } } });
             rejectFlagInNewVersion("--debug");
+            // As after an adoption, only the state has the worker's settings.
+            const { files } = scene.sim.getHost("w1");
+            files.write(
+                MARKER_PATH,
+                JSON.stringify({ ...JSON.parse(files.text(MARKER_PATH) ?? ""), applied: undefined }),
+            );
             assert.match(await scene.tryUp(at(scene, NEW, withFlag)), /rejects the node's current flags/);
             assert.equal(runningVersion(scene.sim.getHost("c1")), OLD);
             await scene.up(at(scene, NEW, {}));
