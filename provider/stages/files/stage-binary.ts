@@ -63,7 +63,8 @@ export function transferJoinBinary(operation: HostOperation, path: string, deadl
         return downloadRelease(operation, joinVersionOf(operation), path, deadline).catch((error: unknown) => {
             // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
             // the controllers. The usual advice, to specify a source, would not help.
-            if (!isFailure(error, "command-failed") || !isUpgrade || inputs.k0s.version !== undefined) throw error;
+            const wasDropped = isUpgrade && inputs.upgrade !== "never" && inputs.k0s.version === undefined;
+            if (!isFailure(error, "command-failed") || !wasDropped) throw error;
             throw new CommandError({ ...error.details, advice: UPGRADE_CONTROLLERS_FIRST });
         });
     });

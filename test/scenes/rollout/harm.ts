@@ -66,7 +66,7 @@ export const DAMAGES = {
         set: ({ name }, isBroken, sim) => setTaint(sim, name, "node.kubernetes.io/network-unavailable", isBroken),
     },
     "k0s does not start": {
-        error: /k0s does not stay up|k0s is not responding|unsupported configuration version|containerd 1 format/,
+        error: /k0s does not stay up|k0s is not responding|would not start on this host|unsupported configuration version|containerd 1 format/,
         set(host, isBroken) {
             if (!isBroken) {
                 host.files.remove(DROP_IN);
