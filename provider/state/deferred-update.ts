@@ -36,7 +36,11 @@ export function keepDeferredDrift(refreshedOutputs: NodeOutputs, storedOutputs: 
  * Marks the retained old input values as secret, because they may originally have been secrets. Call this last, because
  * the result is in Pulumi's wire format.
  */
-export function markRetainedInputsSecret(outs: NodeOutputs, newInputs: StoredInputs): NodeOutputs {
-    if (outs.drift.length === 0) return outs;
+export function markRetainedInputsSecret(
+    outs: NodeOutputs,
+    newInputs: StoredInputs,
+    isHandedOver = false,
+): NodeOutputs {
+    if (outs.drift.length === 0 && !isHandedOver) return outs;
     return markOldInputsSecret({ ...outs }, { ...newInputs }) as unknown as NodeOutputs;
 }

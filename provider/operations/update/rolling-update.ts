@@ -39,7 +39,7 @@ import { hasRecovered } from "./interrupted-restart";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
 import { requireOtherWorkerChanges } from "./skipped-worker";
-import type { UpdateWork } from "../../decide/tasks/changes";
+import { previousSettingsIfChanged, type UpdateWork } from "../../decide/tasks/changes";
 
 /** The drift of a failed or interrupted update. Such a node is updated before the other nodes of its kind. */
 const FAILURE_DRIFT: readonly DriftKind[] = [
@@ -259,9 +259,23 @@ async function attemptInTurn(update: UpdateRequest, work: UpdateWork): Promise<A
     const { run, olds } = update;
     const what = describeRolloutStop(run.failures.findBlockingNode(olds.clusterId, "turns"), olds.nodeName);
     if (what !== undefined) return { kind: "blocked", what, shouldRecheck: false };
+    if (work === "ordinary" && awaitsLaterUpgrade(update))
+        return {
+            ...storeInputs({ ...update, newInputs: revertUnappliedInputs(update.newInputs, olds) }),
+            isHandedOver: true,
+        };
     const attempt = updateOnHost(update, { work, hasTurn: true });
     // The failure must be on record before the queue admits the next node.
     return work === "prepared" ? stopRolloutOnFailure(update, attempt) : attempt;
+}
+
+/**
+ * True if Pulumi planned this worker before its controllers' upgrade, which it follows later in the run. Its new
+ * settings wait for that restart, because the old k0s may reject them.
+ */
+function awaitsLaterUpgrade({ run, olds, newInputs }: UpdateRequest): boolean {
+    const settings = previousSettingsIfChanged(inputChangesOf(olds, expandControllers(newInputs)));
+    return settings !== undefined && run.versions.find({ ...newInputs })?.isHandedOver === true;
 }
 
 /**

@@ -56,6 +56,18 @@ export async function updateAfterControllers(request: UpdateRequest): Promise<Up
     return runUpdate({ ...request, olds: postponed.outs });
 }
 
+/** Takes a worker back from the run's last call if its controllers are done. Returns its inputs with their version. */
+export async function followFinishedRollout({
+    run,
+    olds,
+    newInputs,
+}: UpdateRequest): Promise<StoredInputs | undefined> {
+    const entry = run.versions.find({ ...newInputs });
+    if (entry === undefined || listOutstandingControllers(run, olds.clusterId).length > 0) return undefined;
+    entry.isHandedOver = false;
+    return (await withTargetVersion(run, olds, { ...newInputs })) as unknown as StoredInputs;
+}
+
 function entryOf(run: Run, { kind, owner }: DeclaredNode): VersionEntry | undefined {
     return run.versions.find({ role: kind, owner });
 }

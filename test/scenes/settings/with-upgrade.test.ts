@@ -30,6 +30,10 @@ const listOf = (names: string[]) => names.map((name) => `${name}=true`).join(","
 const gatesOf = (names: string[]) => ({ featureGates: names.map((name) => ({ name, enabled: true })) });
 const inConfig = (names: string[]): Program => ({ plane: { k0sConfig: { spec: gatesOf(names) } } });
 
+const dynamic = (names: string[]): Program => ({
+    plane: { ...inConfig(names).plane, installFlags: ["--enable-dynamic-config"] },
+});
+
 /** The gates, in each of the settings that can name one. */
 function everywhere(names: string[]): Program {
     const ownSettings = {
@@ -124,9 +128,6 @@ describeScenes("one edit of the version and the settings", __filename, [
         start: THREE,
         async play(scene) {
             new Manifests(scene.sim.cluster);
-            const dynamic = (names: string[]) => ({
-                plane: { ...inConfig(names).plane, installFlags: ["--enable-dynamic-config"] },
-            });
             await scene.up(dynamic(BEFORE));
             const starts = watchStarts(scene);
             const objects: string[] = [];
@@ -243,6 +244,28 @@ describeScenes("one edit of the version and the settings", __filename, [
             assert.match(await scene.preview(at(scene, NEW, {})), /dropped spec.featureGates[^]*set it to `null`/);
             await scene.up(at(scene, NEW, { plane: { k0sConfig: withField({}, ["spec", "featureGates"], null) } }));
             assert.deepEqual(starts, ["c1 new", "w1 new"]);
+        },
+    },
+    {
+        title: "restores the ClusterConfig object together with the first controller's binary",
+        start: { ...ONE, pools: {} },
+        async play(scene) {
+            new Manifests(scene.sim.cluster);
+            await scene.up(dynamic(BEFORE));
+            watchStarts(scene, (start) => start.includes("new"));
+            assert.match(await scene.tryUp(at(scene, NEXT_PATCH, dynamic(AFTER))), /with its old settings/);
+            assert.deepEqual(objectOf(scene).match(/Dropped|Kept|Added/g), BEFORE);
+        },
+    },
+    {
+        title: "restarts a worker once that only follows the controllers, although Pulumi plans it first",
+        start: ONE,
+        async play(scene) {
+            await scene.up(everywhere(BEFORE));
+            const starts = watchStarts(scene);
+            const edit = everywhere(AFTER);
+            await scene.up({ ...edit, plane: { ...edit.plane, k0s: upgradeTo(scene.sim, NEW).k0s } });
+            assert.deepEqual(starts, ["c1 new Kept Added", "w1 new Kept Added"]);
         },
     },
     ...Object.entries(WRITES).flatMap(([write, matches]) =>
