@@ -26,6 +26,8 @@ export interface VersionRequest {
     readonly foreignVersions: readonly string[];
     /** The version that this stack upgrades, or has upgraded, the cluster's controllers to. */
     readonly rollout: string | undefined;
+    /** The cluster's record of a rollout. The state loses its own after a revert, or after a kill and a refresh. */
+    readonly recordedRollout?: string | undefined;
 }
 
 /** For a node that stays on its host. */
@@ -39,7 +41,8 @@ export function decideTargetVersion(stored: StoredVersion, request: VersionReque
     const isRaised = k0s.version === undefined || isOlder(k0s.version, version);
     // An edit may also correct an upgrade that is still pending to an earlier release.
     const isRequested = isRaised || news["upgrade"] === "in-place" || isOlder(k0sVersion, targetVersion);
-    const isDue = isOlder(k0sVersion, version) || (isRaised && isUnfinished(stored, version));
+    const isResumed = isUnfinished(stored, version) || (k0sVersion === version && request.recordedRollout === version);
+    const isDue = isOlder(k0sVersion, version) || (isRaised && isResumed);
     return isRequested && isDue ? { targetVersion: version } : {};
 }
 

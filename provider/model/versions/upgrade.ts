@@ -8,6 +8,8 @@ import { crossesMinor, isOlder, parseVersion, minorsBehind, VERSION_REQUIRING_JO
 
 /** Set on the `kube-system` namespace while controllers are being upgraded. Holds an `UpgradeRecord` as JSON. */
 export const CLUSTER_UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
+/** Stays on the `kube-system` namespace, and holds the version that pulumi-mke last upgraded a controller to. */
+export const ROLLOUT_ANNOTATION = "pulumi-mke/rollout";
 /**
  * Holds a node's target version, from before its drain until its upgrade is verified. It is set on the Node, or on the
  * EtcdMember of a controller that has no Node.

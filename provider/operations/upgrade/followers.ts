@@ -38,22 +38,29 @@ export async function updateAfterControllers(request: UpdateRequest): Promise<Up
     const { run, olds, newInputs } = request;
     const entry = run.versions.find({ ...newInputs });
     const listAwaited = (): DeclaredNode[] => listOutstandingControllers(run, olds.clusterId);
-    if (entry === undefined || newInputs.upgrade === "in-place" || listAwaited().length === 0)
-        return runUpdate(request);
-    entry.isHandedOver = true;
+    if (entry === undefined || newInputs.upgrade === "in-place") return runUpdate(request);
+    entry.isHandedOver = listAwaited().length > 0;
     // A worker with a version of its own is checked and receives its binary meanwhile.
     if (!isFollower(newInputs)) return runUpdate(request);
-    const postponed = await postponeUpgrade(request);
-    const patienceEndsAt = (run.versions.patienceEndsAt ??= performance.now() + PATIENCE_MS);
-    const mayWait = (): boolean =>
-        performance.now() < patienceEndsAt || listAwaited().every((node) => entryOf(run, node)?.step === "updating");
+    const postponed = entry.isHandedOver ? await postponeUpgrade(request) : undefined;
+    const listWaitedFor = (): DeclaredNode[] => {
+        // Until Pulumi shows a controller that an earlier run has upgraded, the program may have reverted its version.
+        const awaited = listOutstandingControllers(run, olds.clusterId, { includesUpgraded: true });
+        if (awaited.length === 0) return [];
+        const isPatient = performance.now() < (run.versions.patienceEndsAt ??= performance.now() + PATIENCE_MS);
+        if (isPatient) return awaited;
+        return listAwaited().every((node) => entryOf(run, node)?.step === "updating") ? listAwaited() : [];
+    };
     await waitForOtherOperations(
-        () => (mayWait() ? listAwaited().map(({ owner }) => parseOwner(owner).name) : []),
+        () => listWaitedFor().map(({ owner }) => parseOwner(owner).name),
         logOf(run.storedInputs(olds)),
     );
-    if (listAwaited().length > 0) return { ...markMaintenancePending(request, postponed), isHandedOver: true };
+    const isReverted = run.versions.rolloutOf(olds.clusterId) === undefined;
+    if (postponed !== undefined && !isReverted && listAwaited().length > 0)
+        return { ...markMaintenancePending(request, postponed), isHandedOver: true };
     entry.isHandedOver = false;
-    return runUpdate({ ...request, olds: postponed.outs });
+    const { targetVersion: _, ...declared } = newInputs;
+    return runUpdate({ ...request, olds: postponed?.outs ?? olds, newInputs: isReverted ? declared : newInputs });
 }
 
 /** Takes a worker back from the run's last call if its controllers are done. Returns its inputs with their version. */
@@ -82,14 +89,18 @@ function listOutstanding(run: Run): DeclaredNode[] {
     });
 }
 
-function listOutstandingControllers(run: Run, clusterId: string | undefined): DeclaredNode[] {
+function listOutstandingControllers(
+    run: Run,
+    clusterId: string | undefined,
+    { includesUpgraded = false } = {},
+): DeclaredNode[] {
     const rollout = run.versions.rolloutOf(clusterId);
     return listOutstanding(run).filter((node) => {
         const entry = entryOf(run, node);
         if (node.kind === "worker" || entry === undefined) return node.kind === "controller";
         // An earlier run has upgraded it, so Pulumi may have no step for it.
         const isUpgraded = entry.step === "stored" && rollout !== undefined && entry.outs.k0sVersion === rollout;
-        return entry.outs.clusterId === clusterId && !isUpgraded;
+        return entry.outs.clusterId === clusterId && (includesUpgraded || !isUpgraded);
     });
 }
 

@@ -15,7 +15,7 @@ import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import { parseLifecycle } from "../../model/program/intent";
 import { previewsLive } from "../../model/program/preview-mode";
 import { asKnownString, asString, type RawObject, stringify } from "../../model/raw-object";
-import { isFollower } from "../../model/versions/upgrade";
+import { isFollower, ROLLOUT_ANNOTATION } from "../../model/versions/upgrade";
 import { parseResourceId } from "../../run/program";
 import type { Run } from "../../run/run";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
@@ -30,7 +30,11 @@ export async function withTargetVersion(
     isReplaced = false,
 ): Promise<RawObject> {
     if (news["role"] === "worker" || isReplaced) await readRecords(run, olds.owner);
-    const request = requestOf(run, olds.clusterId, news);
+    // `up` must decide from no more than its preview has read.
+    const isLive = previewsLive(news);
+    const catchesUp = declaredVersion(news) === olds.k0sVersion && olds.k0s.version !== olds.k0sVersion;
+    const view = isLive && catchesUp && olds.role !== "worker" ? await readClusterOnce(run, olds, news) : undefined;
+    const request = { ...requestOf(run, olds.clusterId, news), recordedRollout: view?.rollout };
     const decision = isReplaced ? decideJoinVersion([olds], request) : decideTargetVersion(olds, request);
     const decided = { ...news, ...omitUndefined(decision) };
     const target = asKnownString(decision.targetVersion);
@@ -39,7 +43,7 @@ export async function withTargetVersion(
     if (target === undefined || news["upgrade"] === "in-place" || (target === olds.targetVersion && !follows))
         return decided;
     const cluster = await readClusterOnce(run, olds, news);
-    const node = follows ? findNodeByName(cluster?.nodes ?? [], olds.nodeName) : undefined;
+    const node = follows && isLive ? findNodeByName(cluster?.nodes ?? [], olds.nodeName) : undefined;
     return cluster?.mke === true || hasFollowed(olds, node, target) ? news : decided;
 }
 
@@ -103,7 +107,7 @@ function withoutSecrets(outputs: RawObject): NodeOutputs {
     return readNodeOutputs({ ...outputs, dataDir, k0s: { version: declaredVersion(outputs) } });
 }
 
-type ClusterView = Pick<ClusterFacts, "mke" | "nodes">;
+type ClusterView = Pick<ClusterFacts, "mke" | "nodes"> & { readonly rollout: string | undefined };
 
 const viewsByRun = new WeakMap<Run, Map<string | undefined, Promise<ClusterView | undefined>>>();
 
@@ -114,7 +118,11 @@ async function readClusterOnce(run: Run, olds: NodeOutputs, news: RawObject): Pr
         // An offline preview must not load the clients.
         const { readOwnCluster } = require("./read-cluster") as typeof import("./read-cluster");
         return bestEffort(
-            readOwnCluster(run, olds, async (kube) => ({ mke: await kube.hasMke(), nodes: await kube.nodes() })),
+            readOwnCluster(run, olds, async (kube) => ({
+                mke: await kube.hasMke(),
+                nodes: await kube.nodes(),
+                rollout: (await kube.clusterAnnotations())[ROLLOUT_ANNOTATION],
+            })),
         );
     });
 }

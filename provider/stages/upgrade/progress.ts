@@ -12,7 +12,13 @@ import type { Upgrade, VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/upgrade/controller-versions";
 import { unfinishedUpdatesOnNode } from "../../decide/rollout/unfinished-update";
 import { compareVersions, isSameKubernetesVersion } from "../../model/versions/k0s-version";
-import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } from "../../model/versions/upgrade";
+import {
+    CLUSTER_UPGRADE_ANNOTATION,
+    ROLLOUT_ANNOTATION,
+    type UpgradeRecord,
+    parseUpgradeRecord,
+    upgradeTarget,
+} from "../../model/versions/upgrade";
 import { buildBaselineAnnotation } from "../health/baseline";
 import { type HostOperation, nodeInCluster, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, buildOperationRecord } from "../record-operation";
@@ -70,8 +76,13 @@ export async function permitMixedVersions(
     // The first controller to upgrade also records which system pods are already failing (the "baseline"). Later health
     // checks then do not blame the upgrade for those pods.
     const baseline = clusterFacts.upgrade === undefined ? await buildBaselineAnnotation(cluster.kube) : {};
+    const rollout = omitUndefined({ [ROLLOUT_ANNOTATION]: upgradeTarget(inputs) });
     await heldLock.assertHeld();
-    await cluster.kube.annotateCluster({ [CLUSTER_UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
+    await cluster.kube.annotateCluster({
+        [CLUSTER_UPGRADE_ANNOTATION]: JSON.stringify(record),
+        ...rollout,
+        ...baseline,
+    });
 }
 
 /**

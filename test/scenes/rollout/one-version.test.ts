@@ -130,6 +130,47 @@ describeScenes("one version for the cluster", __filename, [
         },
     },
     {
+        title: "the workers follow although a kill has lost the controller's result, and a refresh has stored its version",
+        start: { ...SMALL, ...workersFirst(OLD) },
+        async play(scene) {
+            raise(scene);
+            scene.once(restartOf("w1"), scene.kill);
+            await scene.tryUp(workersFirst(PATCH));
+            await scene.wait(100);
+            await scene.up(workersFirst(PATCH), { refresh: true });
+            assert.deepEqual(versionsOf(scene, "c1 w1 w2"), [PATCH, PATCH, PATCH]);
+        },
+    },
+    {
+        title: "a revert stops the workers that have yet to follow, and raising the version again resumes them",
+        start: { ...SMALL, ...workersFirst(OLD) },
+        async play(scene) {
+            raise(scene);
+            await scene.up(workersFirst(PATCH), { excludes: ["w-n2"] });
+            await scene.up();
+            assert.deepEqual(versionsOf(scene, "c1 w1 w2"), [PATCH, PATCH, OLD]);
+            await scene.up({}, { expectNoChanges: true });
+
+            assert.equal(await scene.preview(workersFirst(PATCH)), "");
+            assert.match(scene.log.join("\n"), /^w-n2: it follows the controllers' upgrade/m);
+            await scene.up(workersFirst(PATCH));
+            assert.deepEqual(versionsOf(scene, "w2"), [PATCH]);
+        },
+    },
+    {
+        title: "an offline preview announces nothing once an `up` has stored the version of a worker that came first",
+        start: { ...SMALL, pools: { pool: "w1" }, ...workersFirst(OLD) },
+        async play(scene) {
+            const offline = { env: { PULUMI_MKE_PREVIEW: "offline" } };
+            raise(scene);
+            await scene.up(workersFirst(PATCH), offline);
+            scene.once(restartOf("w1"), () => assert.fail("w1 was restarted again"));
+            await scene.up(workersFirst(PATCH), offline);
+            assert.equal(await scene.preview(workersFirst(PATCH), offline), "");
+            assert.deepEqual(scene.outcomes, []);
+        },
+    },
+    {
         title: "a revert rolls back the controller whose upgrade was killed, and moves no worker",
         start: SMALL,
         async play(scene) {

@@ -6,7 +6,7 @@ import { isCordoned, markerText } from "./queries";
 /** The annotations that a settled cluster keeps. Any other is a leftover, so a new kind of record is covered at once. */
 const LASTING_ANNOTATIONS = [
     /^(owner|token|pool|machine-id|resource|api-server|(former-)?(labels|annotations)|taints)$/,
-    /^(maintenance-ids|moved-from|given-up|removed-controllers|failing-before-upgrade|manifests|lost-in-restore)$/,
+    /^(maintenance-ids|moved-from|given-up|removed-controllers|failing-before-upgrade|rollout|manifests|lost-in-restore)$/,
     // These outlast a reverted replacement. The first expires, and the second only adds checks to a later removal.
     /^(before-join|successor-.*)$/,
     // This expires too.
