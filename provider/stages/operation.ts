@@ -1,3 +1,4 @@
+import type { ProbedFacts } from "../adapters/host/probe";
 import type { Host, HostView } from "../adapters/host";
 import type { HostVolumes } from "../adapters/host/host-volumes";
 import type { RefusedObstacle } from "../decide/health/obstacles";
@@ -172,6 +173,7 @@ export interface OpenOptions {
 }
 
 export interface MemberHost extends HostContext, Pick<Operation, "previousFiles"> {
+    readonly hostFacts: ProbedFacts["peer"];
     /** The `files` input of the host's resource, if this run has seen that resource in the program. */
     readonly programFiles?: Readonly<Record<string, Partial<HostFile>>> | undefined;
 }

@@ -67,10 +67,10 @@ type MachineFacts = Pick<
 export interface ProbedFacts {
     readonly all: HostFacts;
     /**
-     * Identifies a host and its installation, but not their health. It omits the processes, the pod network and the
-     * token's source, does not validate k0s.yaml, and reads the binary's version only from a running k0s.
+     * Identifies a host and its installation, but not their health. It does not validate k0s.yaml, and reads the
+     * binary's version only from a running k0s.
      */
-    readonly peer: HostFacts;
+    readonly peer: Omit<HostFacts, "processes" | "podNetwork" | "otherTokenSource" | "isTokenFlagUnloaded">;
     readonly machine: MachineFacts & Pick<HostFacts, "address">;
     readonly status: Pick<HostFacts, "machineId" | "status">;
     readonly processes: Pick<HostFacts, "machineId" | "units" | "processes">;

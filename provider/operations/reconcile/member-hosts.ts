@@ -21,10 +21,7 @@ const UNHEALTHY_MEMBER_SECONDS = 5;
 
 type Origin = Pick<Operation, "inputs" | "cluster" | "clusterFacts" | "log">;
 
-/**
- * Returns undefined if the host is unreachable, or does not prove to be this member of this cluster. The facts have the
- * probe's scope "peer".
- */
+/** Returns undefined if the host is unreachable, or does not prove to be this member of this cluster. */
 export async function openMemberHost(
     run: Run,
     origin: Origin,
