@@ -1,6 +1,6 @@
 /** `--mode upgrades`: a rolling upgrade with at most one fault. Order, quorum and drains are checked at every restart. */
 import type { RawObject } from "../../../../provider/model/raw-object";
-import { isScript } from "../../engine/events";
+import { isCordon, isScript } from "../../engine/events";
 import { isControllerName, isWorkerName } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
 import { K0S_VERSION } from "../../sim";
@@ -50,6 +50,7 @@ async function scenario(trial: Trial): Promise<void> {
     const drawnFault = random.pick(FAULTS);
     const fault = drawnFault === "none" && forcesInterruptions(trial.options) ? "kill" : drawnFault;
     const [oldVersion, newVersion] = random.pick(UPGRADE_PATHS);
+    trial.note(`${oldVersion} to ${newVersion}`);
     const program = createCluster(trial, oldVersion, fault);
     await up(trial, program, oldVersion);
     checker.add({
@@ -71,6 +72,7 @@ async function scenario(trial: Trial): Promise<void> {
     const outcomes = await up(trial, program, newVersion);
     if (checker.faults.disruptions === 0) {
         checker.requireSuccess(outcomes);
+        checker.require(newVersion !== NEXT_PATCH || !sim.events.some(isCordon), "a patch release drained a node");
     } else if (fault === "kill") {
         await trial.wait(RETRY_SECONDS);
         checker.requireSuccess(await up(trial, program, newVersion));
@@ -133,12 +135,14 @@ function up(trial: Trial, program: UpgradeProgram, version: string): Promise<rea
         ...baseInputs(sim, stack, name, controllers),
         host: addressOf(machine),
         onUnreachable: "remove-from-cluster",
+        // Without the hidden input that the SDK gives every node, a patch release would be drained too.
+        intent: {},
         ...upgradeTo(sim, version),
         ...(isWorkerName(name) ? worker : { role }),
     });
     const resources = new Map([...machines].map(([name, machine]) => [name, inputsOf(name, machine)]));
     const dependents = [...dependencies.keys()].map((name) => {
-        const { owner, ...inputs } = resources.get(name) ?? {};
+        const { owner, intent: _, ...inputs } = resources.get(name) ?? {};
         return { kind: isWorkerName(name) ? "worker" : "controller", owner, inputs };
     });
     if (dependents.length > 0) {
