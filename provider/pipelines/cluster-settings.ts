@@ -195,6 +195,8 @@ export async function revertIfClusterIsHarmed(
             : error;
     if (phase === "checkingCluster") return revertHarmfulSettings(operation, update, error);
     if (trial === undefined || !isFailure(error) || !["changing", "verifying"].includes(phase)) return error;
+    // A refusal has kept k0s from loading the settings, or would forbid their rollback too.
+    if (phase === "changing" && isFailure(error, "refused")) return error;
     // A Node that is still drained keeps system pods from rolling out, whatever the settings.
     if (update.drain) return error;
     // Without the API, nothing can be checked or restarted.

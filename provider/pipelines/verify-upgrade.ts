@@ -11,6 +11,7 @@ import { failsWithRunningEtcd } from "../decide/settings/write-watch";
 import { withRollbackLock } from "../lock/rollback-lock";
 import { HEALTH_CHECK } from "../model/checks/health";
 import { extendLockLease } from "../stages/hold-lock";
+import { isEvictable } from "../stages/node/drain-round";
 import type { HostOperation } from "../stages/operation";
 import { isRollbackQuorumSafe, restoreAndRestart } from "../stages/service/reconfigure-service";
 import { protectLaterEdits } from "../stages/service/later-edits";
@@ -46,8 +47,10 @@ async function fallBackOnFailure(
     const limit = Deadline.afterSeconds(RETURN_SECONDS);
     const hasLimit = fallback.canDrain && progress.baseline?.[HEALTH_CHECK.ready]?.status === "ok";
     let isLate = false;
+    const risksPods = async (): Promise<boolean> =>
+        (await cluster.kube.node(nodeName))?.ready === false && (await cluster.kube.podsOn(nodeName)).some(isEvictable);
     const isEvictionNear = async (): Promise<boolean> =>
-        (isLate ||= hasLimit && limit.expired && (await bestEffort(cluster.kube.node(nodeName)))?.ready === false);
+        (isLate ||= hasLimit && limit.expired && (await bestEffort(risksPods())) === true);
     await recover(withEarlyTimeout(isEvictionNear, run), ["timeout", "command-failed"], async (error) => {
         // k0s runs, and new encryption keys explain the failure. They have a rollback of their own.
         if (progress.keyChange !== undefined && failsWithRunningEtcd(progress.writeWatch)) throw error;

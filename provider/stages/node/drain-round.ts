@@ -177,7 +177,7 @@ export function needsEviction(pod: PodObject, settings: RuleSettings): boolean {
  * Skips mirror pods, which are defined by files on the host, and running DaemonSet pods, which would be recreated at
  * once.
  */
-function isEvictable({ mirror, ownerKind, phase }: EvictionCandidate): boolean {
+export function isEvictable({ mirror, ownerKind, phase }: EvictionCandidate): boolean {
     return !mirror && (ownerKind !== "DaemonSet" || hasFinished({ phase }));
 }
 

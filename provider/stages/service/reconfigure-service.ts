@@ -87,25 +87,29 @@ export const rewriteService = loggedStage(
     },
 );
 
+async function restoreFiles(
+    operation: InstallContext,
+    settings: readonly FileContent[] | undefined,
+    deadline: Deadline,
+): Promise<void> {
+    const { target, kind, heldLock } = operation;
+    await heldLock.assertHeld();
+    if (settings !== undefined) await requireSameVersion(operation);
+    await restoreSavedFiles(operation, deadline);
+    if (settings === undefined) return;
+    const size = operation.progress.writeWatch?.point.databaseBytes;
+    for (const file of settings)
+        await writeOrDeleteFile(operation, await withSufficientQuota(operation, file, size), deadline);
+    await target.service("reread", kind, deadline);
+    await target.service("restart", kind, deadline);
+}
+
+/** A rollback runs even if the Pulumi engine has exited. */
+const rollbackStage = (title: string) =>
+    loggedStage(title, ({ timeouts }) => timeouts.stop, restoreFiles, { runsAfterEngineExit: true });
+
 /** Restores the previous files. Restarts k0s unless `settings` is undefined, for a change that restarted nothing. */
-export const restorePreviousFiles = loggedStage(
-    "restoring the old settings",
-    ({ timeouts }) => timeouts.stop,
-    async (operation: InstallContext, settings: readonly FileContent[] | undefined, deadline: Deadline) => {
-        const { target, kind, heldLock } = operation;
-        await heldLock.assertHeld();
-        if (settings !== undefined) await requireSameVersion(operation);
-        await restoreSavedFiles(operation, deadline);
-        if (settings === undefined) return;
-        const size = operation.progress.writeWatch?.point.databaseBytes;
-        for (const file of settings)
-            await writeOrDeleteFile(operation, await withSufficientQuota(operation, file, size), deadline);
-        await target.service("reread", kind, deadline);
-        await target.service("restart", kind, deadline);
-    },
-    // Roll back even if the Pulumi engine has exited.
-    { runsAfterEngineExit: true },
-);
+export const restorePreviousFiles = rollbackStage("restoring the old settings");
 
 /**
  * `restorePreviousFiles` with a restart. If the connection drops, k0s may still run with the new settings, and no new
@@ -119,9 +123,11 @@ export async function restoreAndRestart(
 ): Promise<void> {
     // The first attempt resets the write watch, which tells whether this controller still votes.
     const beforeRestore = { ...host, progress: { ...host.progress } };
-    await recover(restorePreviousFiles(host, settings), ["dropped"], async (error) => {
+    const restoresFiles = settings.length > 0 || host.progress.writeWatch !== undefined;
+    const restore = restoresFiles ? restorePreviousFiles : rollbackStage(RESTART_STAGE);
+    await recover(restore(host, settings), ["dropped"], async (error) => {
         if (!(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
-        await restorePreviousFiles(host, settings);
+        await restore(host, settings);
     });
 }
 

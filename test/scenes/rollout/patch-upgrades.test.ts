@@ -113,6 +113,7 @@ describeScenes("an upgrade to a patch release", __filename, [
             const error = await scene.tryUp({ all });
             assert.match(error, /k0s does not stay up.*previous binary was restored, and it runs k0s v1\.36\.3/s);
             assert.deepEqual(versionsOf(scene, "w1", "w2"), [K0S_VERSION, K0S_VERSION]);
+            assert.doesNotMatch(scene.log.join("\n"), /old settings/);
             repair();
             await scene.up({ all });
             assert.deepEqual(
@@ -142,6 +143,34 @@ describeScenes("an upgrade to a patch release", __filename, [
             );
             await scene.up({ all: { ...all, drain: { enabled: true } } });
             assert.deepEqual(versionsOf(scene, "w1", "w2"), [NEXT_PATCH, NEXT_PATCH]);
+        },
+    },
+    {
+        title: "waits for a slow worker that has no pod to lose",
+        start: { ...START, all: DEFAULT_TIMEOUTS },
+        async play(scene) {
+            const repair = breakNewVersion(scene, "w1", (daemon) => daemon.kubelet?.stop());
+            scene.once(
+                (event) => event.host === "w1" && isRestart(event),
+                () =>
+                    scene.sim.world.clock.after(220, () => {
+                        repair();
+                        scene.sim.getHost("w1").killK0s();
+                    }),
+            );
+            await scene.up({ all: upgradeTo(scene.sim, NEXT_PATCH) });
+        },
+    },
+    {
+        title: "does not blame new settings if another controller's failure forbids the restart",
+        start: { cp: "c1 c2 c3" },
+        async play(scene) {
+            scene.once(isScript("swap-binary"), () => scene.sim.getHost("c3").powerOff());
+            const error = await scene.tryUp({
+                all: { ...upgradeTo(scene.sim, NEXT_PATCH), installFlags: ["--debug"] },
+            });
+            assert.match(error, /k0s was not restarted. Repair the other controllers first/);
+            assert.doesNotMatch(error, /correct or revert that edit/);
         },
     },
     ...["c1", "c1 c2 c3"].map((cp): SceneCase => ({
