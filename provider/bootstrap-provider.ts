@@ -15,7 +15,7 @@ const STORED_INPUTS = ["host", "connection", "role", "dataDir", "kubeletRootDir"
 /** The hidden input in which `check` tells `create` that the hosts may still be booting. */
 const AWAITS_MACHINES_INPUT = "__awaitsMachines";
 
-/** Loaded on first use, so that a preview does not load SSH. */
+/** Loaded on first use, so that an offline preview does not load SSH. */
 const load = {
     check: () => require("./inputs/check") as typeof import("./inputs/check"),
     state: () => require("./state/outputs") as typeof import("./state/outputs"),

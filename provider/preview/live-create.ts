@@ -1,6 +1,5 @@
 /**
- * Live preview (`PULUMI_MKE_PREVIEW=live`) of a create: checks on the real host and cluster whether the node could
- * join.
+ * Live preview of a create: checks on the real host and cluster whether the node could join.
  *
  * A preview applies nothing, so the cluster does not show the effects of the run's earlier steps. If a run adds c2 and
  * then c3, c3 must be checked as if c2 had already joined. Each check therefore reads the predicted effects from

@@ -59,7 +59,7 @@ export function refuseDeleteFirst(replacement: DeleteFirstReplacement): RefusedE
 }
 
 /**
- * Enforces `cluster.minControllers`. That limit blocks only the removal of a healthy controller. A preview does not
+ * Enforces `cluster.minControllers`. That limit blocks only the removal of a healthy controller. This check does not
  * contact the cluster, so it assumes that the controller is healthy in two cases:
  * - More controllers are replaced than etcd can lose. If c1 and c2 of three controllers are replaced, at least one of
  *   the two must be healthy, or etcd would have no quorum.

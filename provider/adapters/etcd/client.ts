@@ -80,7 +80,7 @@ export async function readEtcdCredentials(
     return { ca, cert, key };
 }
 
-/** Loaded lazily, because loading is slow and a preview does not use etcd. */
+/** Loaded lazily, because loading is slow and an offline preview does not use etcd. */
 export const loadEtcd = () => import("etcd3");
 
 export async function openEtcd(
