@@ -44,7 +44,7 @@ export default tseslint.config(
                 "provider/inputs/check.ts",
             ],
             ...["provider/preview/review.ts", "provider/preview/replaced-machines.ts"],
-            "provider/adapters/ssh/route.ts",
+            ...["provider/adapters/ssh/route.ts", "provider/operations/upgrade/target-version.ts"],
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },
     },

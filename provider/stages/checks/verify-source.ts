@@ -68,7 +68,10 @@ export async function checkDefaultSource(operation: HostOperation): Promise<void
     const { inputs, hostFacts, target, log, isDryRun } = operation;
     if (hasExplicitSource(inputs) || !lacksBinary(operation)) return;
     const { arch, host } = helperBinary(operation);
-    if (!needsOtherBuild(operation)) return requireArchitecture(operation, arch, `the k0s binary on ${host.address}`);
+    if (!needsOtherBuild(operation)) {
+        requireArchitecture(operation, arch, `the k0s binary on ${host.address}`);
+        return;
+    }
     if (isDryRun !== true || parseProxySettings(inputs.environment) !== undefined) return;
     const server = hostOf(RELEASES_URL);
     const state = await target.probePort(server, HTTPS_PORT, Deadline.after(PORT_PROBE_TIMEOUT));

@@ -1,5 +1,5 @@
 /** Runs k0sctl, the baseline of the benchmarks that use lab machines. */
-import { execFile, type ExecFileException } from "node:child_process";
+import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -46,11 +46,12 @@ export function k0sctlApply(k0sctl: string, spec: object, ...flags: readonly str
         await promisify(execFile)(k0sctl, ["apply", ...flags, "--config", config], {
             env,
             maxBuffer: MAX_OUTPUT_BYTES,
-        }).catch((error: ExecFileException) => {
+        }).catch((error: unknown) => {
+            const { code, stdout, stderr } = error as { code?: unknown; stdout: string; stderr: string };
             // Without an exit code, k0sctl has not run, and another attempt cannot help.
-            if (typeof error.code !== "number") throw error;
-            const lines = `${error.stdout}${error.stderr}`.trimEnd().split("\n").slice(-ERROR_LINES);
-            throw new K0sctlError([`k0sctl apply exited with ${error.code}:`, ...lines].join("\n"));
+            if (typeof code !== "number") throw error;
+            const lines = `${stdout}${stderr}`.trimEnd().split("\n").slice(-ERROR_LINES);
+            throw new K0sctlError([`k0sctl apply exited with ${code}:`, ...lines].join("\n"));
         });
     });
 }
