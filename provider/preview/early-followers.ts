@@ -1,5 +1,5 @@
 import { rowLog } from "../basics/diagnostics";
-import { declaredVersion } from "../decide/upgrade/target-version";
+import { declaredVersion } from "../model/versions/target-version";
 import { nodeKindOf } from "../model/inputs";
 import { worstImpact } from "../model/rollout/impact";
 import { withTargetVersion } from "../operations/upgrade/target-version";

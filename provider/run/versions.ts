@@ -3,7 +3,7 @@
  * on each other, so a worker may come before its controllers; see operations/upgrade/followers.ts.
  */
 import { omitUndefined } from "../basics/omit-undefined";
-import type { VersionDecision } from "../decide/upgrade/target-version";
+import type { VersionDecision } from "../model/versions/target-version";
 import { type NodeKind, nodeKindOf, type StoredInputs } from "../model/inputs";
 import { type RawObject, UNKNOWN } from "../model/raw-object";
 import { compareVersions } from "../model/versions/k0s-version";

@@ -10,7 +10,7 @@ import { settleAll } from "../../basics/settle-all";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { planUpgradePreparation } from "../../decide/join/early-copy";
 import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
-import { declaredVersion } from "../../decide/upgrade/target-version";
+import { declaredVersion } from "../../model/versions/target-version";
 import { expandControllers } from "../../inputs/controllers";
 import type { NodeInputs, Role, StoredInputs } from "../../model/inputs";
 import { willCheck } from "../../model/program/selection";

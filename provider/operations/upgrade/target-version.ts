@@ -1,4 +1,4 @@
-/** Gathers what decide/upgrade/target-version.ts needs, and adds its decision to a node's inputs. */
+/** Gathers what model/versions/target-version.ts needs, and adds its decision to a node's inputs. */
 import { bestEffort } from "../../basics/best-effort";
 import { omitUndefined } from "../../basics/omit-undefined";
 import {
@@ -7,7 +7,7 @@ import {
     declaredVersion,
     hasFollowed,
     type VersionRequest,
-} from "../../decide/upgrade/target-version";
+} from "../../model/versions/target-version";
 import type { ClusterFacts } from "../../model/cluster";
 import { DATA_DIR } from "../../model/machine/flags";
 import { findNodeByName } from "../../model/membership/node-lookup";

@@ -352,8 +352,8 @@ function refuseUnmanagedFiles(operation: InstallContext, stageName: string, path
         stage: stageName,
         what: "`files` would overwrite files that pulumi-mke did not create",
         evidence: formatList(paths),
-        // Another controller's update may replace this host's copy of a manifest.
-        isFinal: manifests.length < paths.length,
+        // Another resource may prepare a new host, and another controller may replace this copy of a manifest.
+        isFinal: operation.previousFiles !== undefined && manifests.length < paths.length,
         advice: [
             "Declare each file with the content that it has on the host, and run `pulumi up`. A later edit then replaces it and keeps a copy.",
             // k0s would delete the objects of a removed manifest, and a key file may be the only copy.

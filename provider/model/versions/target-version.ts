@@ -4,14 +4,14 @@
  * a controller's is also the record of the cluster's rollout.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { NodeObject } from "../../model/cluster";
-import { hasDrift } from "../../model/drift";
-import type { NodeInputs } from "../../model/inputs";
-import { isImageBundle } from "../../model/machine/image-bundles";
-import type { ObservedOutputs } from "../../model/outputs";
-import { asString, objectOrEmpty, type RawObject, UNKNOWN } from "../../model/raw-object";
-import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
-import { isOlder, isSameKubernetesVersion } from "../../model/versions/k0s-version";
+import type { NodeObject } from "../cluster";
+import { hasDrift } from "../drift";
+import type { NodeInputs } from "../inputs";
+import { isImageBundle } from "../machine/image-bundles";
+import type { ObservedOutputs } from "../outputs";
+import { asString, objectOrEmpty, type RawObject, UNKNOWN } from "../raw-object";
+import { listUnfinishedUpdates } from "../rollout/rollout-turn";
+import { isOlder, isSameKubernetesVersion } from "./k0s-version";
 
 export type VersionDecision = Pick<NodeInputs, "targetVersion" | "skippedVersion">;
 
