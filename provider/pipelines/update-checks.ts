@@ -53,7 +53,7 @@ import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { requireDroppedSettingsGone } from "../stages/upgrade/settings";
 import { checkSysinfo } from "../stages/upgrade/sysinfo";
 import { type Check, dryRunChecks } from "./checks";
-import { concurrently, pipeline, StepResult, step } from "./pipeline";
+import { pipeline, StepResult, step } from "./pipeline";
 import { assumedReconfigurePlan } from "./reconfigure-node";
 import { checkOtherControllers } from "./restart";
 import { warnOfElection } from "../stages/manifests/hand-over-manifests";
@@ -92,10 +92,8 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
         requiredAccess: "write",
         steps: (operation, { upgrade, changes: { settings, previous }, source }) => [
             source.captureFrom(stageUpgradeBinary, upgrade, source.value),
-            concurrently<HostOperation>(
-                step(validateSettings, upgrade, settings && { operation, previous: settings }),
-                step(checkSysinfo, upgrade, previous.installFlags),
-            ),
+            step(validateSettings, upgrade, settings && { operation, previous: settings }),
+            step(checkSysinfo, upgrade, previous.installFlags),
         ],
     },
 };

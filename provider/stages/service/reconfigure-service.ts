@@ -105,11 +105,16 @@ async function restoreFiles(
 }
 
 /** A rollback runs even if the Pulumi engine has exited. */
-const rollbackStage = (title: string) =>
-    loggedStage(title, ({ timeouts }) => timeouts.stop, restoreFiles, { runsAfterEngineExit: true });
+const ROLLBACK = { runsAfterEngineExit: true };
 
 /** Restores the previous files. Restarts k0s unless `settings` is undefined, for a change that restarted nothing. */
-export const restorePreviousFiles = rollbackStage("restoring the old settings");
+export const restorePreviousFiles = loggedStage(
+    "restoring the old settings",
+    ({ timeouts }) => timeouts.stop,
+    restoreFiles,
+    ROLLBACK,
+);
+const restartPreviousBinary = loggedStage(RESTART_STAGE, ({ timeouts }) => timeouts.stop, restoreFiles, ROLLBACK);
 
 /**
  * `restorePreviousFiles` with a restart. If the connection drops, k0s may still run with the new settings, and no new
@@ -124,7 +129,7 @@ export async function restoreAndRestart(
     // The first attempt resets the write watch, which tells whether this controller still votes.
     const beforeRestore = { ...host, progress: { ...host.progress } };
     const restoresFiles = settings.length > 0 || host.progress.writeWatch !== undefined;
-    const restore = restoresFiles ? restorePreviousFiles : rollbackStage(RESTART_STAGE);
+    const restore = restoresFiles ? restorePreviousFiles : restartPreviousBinary;
     await recover(restore(host, settings), ["dropped"], async (error) => {
         if (!(await isRollbackQuorumSafe(beforeRestore, peers, cluster))) throw error;
         await restore(host, settings);
