@@ -143,6 +143,14 @@ describe("the command line", () => {
     });
 });
 
+describe("the test harness", () => {
+    it("imports nothing from the scenes", () => {
+        const uses = filesIn("../test/world").flatMap((from) => usesOf(from));
+        assert.ok(uses.length > 0);
+        assert.deepEqual(uses.filter(({ of }) => of.startsWith("../test/scenes/")).map(inWords), []);
+    });
+});
+
 /** Paths are relative to `provider/`, without the extension. */
 function filesIn(folder: string): string[] {
     return readdirSync(join(PROVIDER, folder), { recursive: true, encoding: "utf8" })

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
-import { asProgram } from "../scenes/e2e/guide-program";
+import { asProgram } from "../world/support/guide-program";
 import { isMarkedSecret, startMocks } from "../world/support/mocks";
 import { root } from "../world/support/root";
 

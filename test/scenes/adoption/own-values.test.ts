@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { K0S_YAML, storedDrift, withSpec } from "../../world/engine/settings";
-import { editConfig } from "../drift/manual-edits";
+import { editConfig } from "../../world/engine/drift/manual-edits";
 
 function forgetNodes({ sim, stack }: Scene): void {
     stack.state.clear();

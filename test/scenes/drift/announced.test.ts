@@ -6,7 +6,7 @@ import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { storedDrift } from "../../world/engine/settings";
 import type { SimHost } from "../../world/sim";
-import { editConfig, editFile, editUnit } from "./manual-edits";
+import { editConfig, editFile, editUnit } from "../../world/engine/drift/manual-edits";
 
 const START = { plain: true, cp: "c1", pools: { pool: "w1" } } as const;
 const FIELD = "spec.api.extraArgs.max-requests-inflight";

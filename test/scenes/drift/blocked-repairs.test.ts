@@ -4,8 +4,8 @@ import { createAutopilotPlan, AUTOPILOT_PLANS } from "../../world/engine/manual-
 import type { Scene } from "../../world/engine/scene";
 import { holdersOf, K0S_YAML, storedDrift, withSpec } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
-import { NEWER, replaceFile, unitOf } from "./boot-rows";
-import { editConfig } from "./manual-edits";
+import { NEWER, replaceFile, unitOf } from "../../world/engine/drift/boot-rows";
+import { editConfig } from "../../world/engine/drift/manual-edits";
 
 const POLICY = "/etc/k0s/audit.yaml";
 const POLICY_FIELD = "spec.api.extraArgs.audit-policy-file";

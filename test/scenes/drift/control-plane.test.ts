@@ -3,7 +3,7 @@ import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { advisedOverride, describeScenes, overrideInDrift } from "../../world/engine/describe-scenes";
-import { addUnmanagedController } from "./manual-edits";
+import { addUnmanagedController } from "../../world/engine/drift/manual-edits";
 
 const THREE = { cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const MEMBERS = ["c1", "c2", "c3"];

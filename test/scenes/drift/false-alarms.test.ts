@@ -4,7 +4,7 @@ import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { K0S_YAML, storedDrift, withSpec } from "../../world/engine/settings";
 import { readConfig } from "../../world/sim/k0s/node-config";
-import { editConfig, editFile, editUnit } from "./manual-edits";
+import { editConfig, editFile, editUnit } from "../../world/engine/drift/manual-edits";
 
 const SPEC = { api: { sans: ["api.test"], extraArgs: { "audit-log-maxage": "30", "event-ttl": "90m" } } };
 

@@ -8,8 +8,8 @@ import { withSpec } from "../../world/engine/settings";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { fakeK0sBinary, K0S_PATH, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import { CONFIG_PATH, NEWER, replaceFile, unitOf } from "./boot-rows";
-import { editUnit } from "./manual-edits";
+import { CONFIG_PATH, NEWER, replaceFile, unitOf } from "../../world/engine/drift/boot-rows";
+import { editUnit } from "../../world/engine/drift/manual-edits";
 
 const START = { cp: "c1 c2 c3", pools: { pool: "w1" } };
 const WITHOUT_C3 = { ...START, cp: "c1 c2" };

@@ -4,7 +4,7 @@ import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { runningVersion } from "../../world/support/upgrade";
-import { addUnmanagedController } from "./manual-edits";
+import { addUnmanagedController } from "../../world/engine/drift/manual-edits";
 
 const START = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1" } } as const;
 const JOB = { previewOnly: true, expectNoChanges: true } as const;

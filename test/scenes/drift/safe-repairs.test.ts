@@ -11,8 +11,8 @@ import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
 import { fakeK0sBinary, K0S_PATH } from "../../world/sim/model/k0s-binary";
-import { NEWER, replaceFile, unitOf } from "./boot-rows";
-import { editConfig, editFile } from "./manual-edits";
+import { NEWER, replaceFile, unitOf } from "../../world/engine/drift/boot-rows";
+import { editConfig, editFile } from "../../world/engine/drift/manual-edits";
 
 const GIB = 2 ** 30;
 const PAIR = { plain: true, cp: "c1", pools: { pool: "w1" } } as const;

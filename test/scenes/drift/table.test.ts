@@ -8,8 +8,8 @@ import type { SceneProgram } from "../../world/engine/scene-program";
 import { root } from "../../world/support/root";
 import { wordsOf } from "../../world/engine/audit";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
-import type { DriftRow, Origin, Role } from "./row";
-import { DRIFT_TABLE } from "./table";
+import type { DriftRow, Origin, Role } from "../../world/engine/drift/row";
+import { DRIFT_TABLE } from "../../world/engine/drift/table";
 
 /** The scene adopts c1, c2 and w1. Its next `up` joins c3 and w2. */
 const HOSTS = { controller: { adopted: "c2", joined: "c3" }, worker: { adopted: "w1", joined: "w2" } };

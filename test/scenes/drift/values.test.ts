@@ -10,7 +10,7 @@ import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { describeScenes } from "../../world/engine/describe-scenes";
-import { editConfig, editFile, editUnit } from "./manual-edits";
+import { editConfig, editFile, editUnit } from "../../world/engine/drift/manual-edits";
 import { keyFileWith } from "../../world/support/key-file";
 
 const THREE = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1" } } as const;

@@ -4,8 +4,8 @@ import { LOCAL_BALANCER_ENABLED } from "../../../provider/model/settings/table";
 import { describeScenes, overrideInDrift, type SceneCase } from "../../world/engine/describe-scenes";
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift, withSpec } from "../../world/engine/settings";
-import { replaceFile } from "./boot-rows";
-import { addUnmanagedController, editConfig } from "./manual-edits";
+import { replaceFile } from "../../world/engine/drift/boot-rows";
+import { addUnmanagedController, editConfig } from "../../world/engine/drift/manual-edits";
 
 const PAIR = { plain: true, cp: "c1", pools: { pool: "w1" } } as const;
 const THREE = { ...PAIR, cp: "c1 c2 c3" } as const;

@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type SimEvent, type Simulation } from "../../world/sim";
 import type { Engine } from "../../world/support/engine";
-import { killProcess } from "../../world/support/engine-processes";
+import { allEnded, killProcess } from "../../world/support/engine-processes";
 import { leftOn } from "../../world/support/machines";
 import type { EndToEndScene } from "../../world/support/engine-scene";
-
-/** Real time within which a provider whose CLI was killed has ended; no stage here takes as long on the slowest machine. */
-const LIMIT = 300_000;
 
 /** The end of a connection in the middle of a program: a shell does nothing with it, and nor does the simulation. */
 export const CUT_SHORT = /not a pulumi-mke program/;
@@ -47,15 +44,6 @@ export async function killed(
     await assert.rejects(action(), { name: "CommandError" });
     assert.ok(isDone(), "it never came to that moment");
     await allEnded(engine);
-}
-
-/** Fails where a process of the engine lives on. */
-export async function allEnded(engine: Engine): Promise<void> {
-    const end = performance.now() + LIMIT;
-    while (engine.processes().length > 0) {
-        assert.ok(performance.now() < end, `still running: ${JSON.stringify(engine.processes())}`);
-        await new Promise((resolve) => setTimeout(resolve, 50));
-    }
 }
 
 /** Our Leases, with their holders. */

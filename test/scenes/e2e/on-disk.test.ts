@@ -7,7 +7,7 @@ import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { hostsOf, outputOf, sharedInputs } from "./edits";
-import { asProgram } from "./guide-program";
+import { asProgram } from "../../world/support/guide-program";
 import { describeEngine } from "./scene";
 
 const PROJECT = `name: mke

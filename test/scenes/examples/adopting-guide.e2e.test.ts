@@ -6,7 +6,7 @@ import { HostsFolder, pulumiMke } from "../../cli/command";
 import { blocksOf, commandsOf } from "../../docs/blocks";
 import { RESOURCES } from "../../world/sim";
 import { installed, nodeNames } from "../e2e/edits";
-import { applyDiff, asProgram, guideProgram } from "../e2e/guide-program";
+import { applyDiff, asProgram, guideProgram } from "../../world/support/guide-program";
 import type { EndToEndScene } from "../../world/support/engine-scene";
 import { describeEngine, writesIn } from "../e2e/scene";
 

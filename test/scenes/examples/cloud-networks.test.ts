@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { cloudPackages } from "./cloud-packages";
-import { projectOf, textOf } from "./example";
+import { projectOf, textOf } from "../../world/support/example";
 
 interface Declared {
     readonly type: string;

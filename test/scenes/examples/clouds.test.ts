@@ -10,7 +10,7 @@ import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../../world/support
 import type { EndToEndScene } from "../../world/support/engine-scene";
 import { describeEngine, watchVoters } from "../e2e/scene";
 import { cloudPackages } from "./cloud-packages";
-import { addMachines, exampleProgram, textOf } from "./example";
+import { addMachines, exampleProgram, textOf } from "../../world/support/example";
 
 const BALANCER = "192.0.2.200";
 const ZONES = ["a", "b", "c"];

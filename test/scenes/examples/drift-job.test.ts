@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { commandsOf } from "../../docs/blocks";
 import { root } from "../../world/support/root";
 import { describeEngine } from "../e2e/scene";
-import { textOf } from "./example";
+import { textOf } from "../../world/support/example";
 
 interface GitHubWorkflow {
     readonly jobs: { readonly drift: { readonly steps: readonly { readonly run?: string }[] } };

@@ -3,7 +3,7 @@ import { it } from "mocha";
 import * as mke from "pulumi-mke";
 import { programsOf } from "../../docs/blocks";
 import { kubeconfig as asK0sWritesIt } from "../../world/sim/model/pki";
-import { asProgram } from "../e2e/guide-program";
+import { asProgram } from "../../world/support/guide-program";
 import { KUBERNETES } from "../e2e/kubernetes";
 import { describeEngine } from "../e2e/scene";
 

@@ -8,7 +8,7 @@ import { withEnvironment } from "../../world/support/ssh-agent";
 import { KUBERNETES } from "../e2e/kubernetes";
 import type { EndToEndScene } from "../../world/support/engine-scene";
 import { describeEngine, writesIn } from "../e2e/scene";
-import { addMachines, exampleProgram, nameOf, textOf } from "./example";
+import { addMachines, exampleProgram, nameOf, textOf } from "../../world/support/example";
 
 describeEngine("the examples with machines that are there", (start) => {
     let home: string | undefined;

@@ -17,7 +17,7 @@ import type { Simulation } from "../../world/sim";
 import { LOSS_WARNING } from "../../world/engine/undeclared";
 import { mkectlApply, type SimMke } from "../../world/sim/mke";
 import { ENCRYPTION_CONFIG, PROFILES } from "../../world/support/mkectl";
-import { applyDiff, asProgram } from "../e2e/guide-program";
+import { applyDiff, asProgram } from "../../world/support/guide-program";
 import { writesIn } from "../e2e/scene";
 
 const GUIDE = "docs/mke.md#starting-with-mke";

@@ -9,7 +9,7 @@ import { findPulumi } from "../../world/support/find-pulumi";
 import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { newSshKey } from "../../world/support/ssh-key";
-import { asProgram } from "../e2e/guide-program";
+import { asProgram } from "../../world/support/guide-program";
 import { TIME_LIMIT } from "../e2e/scene";
 
 /** What the programs ask of `pulumi config`, besides the key. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { programsOf } from "../../docs/blocks";
 import { assertTranscript } from "../../docs/transcripts";
-import { asProgram } from "../e2e/guide-program";
+import { asProgram } from "../../world/support/guide-program";
 import { describeEngine } from "../e2e/scene";
 
 const BALANCER = "10.77.0.1";

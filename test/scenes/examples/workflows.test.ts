@@ -8,14 +8,14 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import { AGE_HEADER } from "../../../provider/adapters/local/age";
 import { objectOrEmpty } from "../../../provider/model/raw-object";
-import { killProcess } from "../../world/support/engine-processes";
+import { allEnded, killProcess } from "../../world/support/engine-processes";
 import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import { installed, sharedInputs } from "../e2e/edits";
-import { allEnded, assertUnlocked, at, CUT_SHORT, pending, runs } from "../e2e/ends";
+import { assertUnlocked, at, CUT_SHORT, pending, runs } from "../e2e/ends";
 import { describeEngine } from "../e2e/scene";
-import { textOf } from "./example";
+import { textOf } from "../../world/support/example";
 
 type Env = Readonly<Record<string, string>>;
 type JobName = "preview" | "up";

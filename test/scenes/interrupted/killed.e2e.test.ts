@@ -1,20 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { RESOURCES, type SimEvent } from "../../world/sim";
-import { canListProcesses } from "../../world/support/engine-processes";
+import { allEnded, canListProcesses } from "../../world/support/engine-processes";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
-import {
-    allEnded,
-    assertUnlocked,
-    assertWhole,
-    at,
-    CUT_SHORT,
-    killed,
-    locks,
-    type Moment,
-    pending,
-    runs,
-} from "../e2e/ends";
+import { assertUnlocked, assertWhole, at, CUT_SHORT, killed, locks, type Moment, pending, runs } from "../e2e/ends";
 import { describeEngine, writesOn } from "../e2e/scene";
 
 const OPTIONS = { engine: { preload: [SHORT_LOCKS] } };

@@ -5,7 +5,7 @@ import { BALANCER_HOOKS, type Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
-import { failingPod } from "../rollout/harm";
+import { failingPod } from "../../world/engine/harm";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
 const all = { restartTriggers: [1] } as const;

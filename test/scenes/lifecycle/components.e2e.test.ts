@@ -3,7 +3,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { THE_END } from "../e2e/ends";
-import { asProgram, guideProgram } from "../e2e/guide-program";
+import { asProgram, guideProgram } from "../../world/support/guide-program";
 import { Cloud, Machine } from "../../world/support/machines";
 import type { EndToEndScene } from "../../world/support/engine-scene";
 import { asAdvised } from "../e2e/outage";

@@ -5,7 +5,7 @@ import { it } from "mocha";
 import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { describeEngine } from "../e2e/scene";
-import { pathIn, textOf } from "../examples/example";
+import { pathIn, textOf } from "../../world/support/example";
 
 describeEngine("the Python example, from the packed tarball", (start) => {
     it("adds, refreshes and removes a controller", async function () {

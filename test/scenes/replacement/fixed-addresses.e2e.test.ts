@@ -3,7 +3,7 @@ import { it } from "mocha";
 import { type ComponentResourceOptions, type CustomResourceOptions, output } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
-import { asProgram, guideProgram } from "../e2e/guide-program";
+import { asProgram, guideProgram } from "../../world/support/guide-program";
 import { Cloud, ec2InstancesOf } from "../../world/support/machines";
 import type { EndToEndScene } from "../../world/support/engine-scene";
 import { describeEngine } from "../e2e/scene";

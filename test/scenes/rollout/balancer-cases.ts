@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { SimHost, Simulation } from "../../world/sim";
 import { differences } from "../../world/engine/convergence";
 import type { TargetGroup } from "../../world/support/target-group";
-import type { RolloutCase } from "./fleet";
+import type { RolloutCase } from "../../world/engine/fleet";
 
 const ADDRESS = "192.0.2.200";
 const THREE = ["c1", "c2", "c3"];

@@ -1,5 +1,5 @@
 import { BALANCER_CASES } from "./balancer-cases";
-import type { RolloutCase } from "./fleet";
+import type { RolloutCase } from "../../world/engine/fleet";
 import { MACHINE_CASES } from "./machine-cases";
 import { MAINTENANCE_CASES } from "./maintenance-cases";
 import { REQUEST_CASES } from "./request-cases";

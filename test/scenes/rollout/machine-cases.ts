@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { RESOURCES, type Simulation } from "../../world/sim";
 import { hostEntry, MKE_CONFIGS, SimMke } from "../../world/sim/mke";
 import { MKE_CRDS } from "../../world/support/mke-crds";
-import type { RolloutCase } from "./fleet";
-import { setTaint } from "./harm";
+import type { RolloutCase } from "../../world/engine/fleet";
+import { setTaint } from "../../world/engine/harm";
 
 const start = { controllers: ["c1"] };
 const DNS_NAME = "w1.ec2.internal";

@@ -9,7 +9,7 @@ import { RESOURCES, type SimEvent } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { KubeObject } from "../../world/sim/model/store";
 import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
-import type { Fleet, FleetProgram, RolloutCase } from "./fleet";
+import type { Fleet, FleetProgram, RolloutCase } from "../../world/engine/fleet";
 
 const THREE = ["c1", "c2", "c3"];
 const WORKERS = ["w1", "w2"];

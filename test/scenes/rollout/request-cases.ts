@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
 import { CORDON_ANNOTATION } from "../../../provider/decide/host/names";
-import type { RolloutCase } from "./fleet";
-import { addSystemPods } from "./harm";
+import type { RolloutCase } from "../../world/engine/fleet";
+import { addSystemPods } from "../../world/engine/harm";
 
 export const REQUEST_CASES: readonly RolloutCase[] = [
     {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
 import { differences } from "../../world/engine/convergence";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
-import type { Fleet, FleetProgram, RolloutCase } from "./fleet";
+import type { Fleet, FleetProgram, RolloutCase } from "../../world/engine/fleet";
 
 const THREE = ["c1", "c2", "c3"];
 const REPLACED = ["c1", "c2", "c4"];

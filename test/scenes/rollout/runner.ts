@@ -4,7 +4,7 @@ import { useTransport } from "../../world/sim/servers/in-memory";
 import { serveCases } from "../../world/engine/forked-cases";
 import { withSimulation } from "../../world/engine/setup";
 import { ROLLOUT_CASES } from "./cases";
-import { Fleet } from "./fleet";
+import { Fleet } from "../../world/engine/fleet";
 
 process.env["PULUMI_MKE_LOG"] = "normal";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
 import { differences } from "../../world/engine/convergence";
-import type { RolloutCase } from "./fleet";
-import { addSystemPods, type Damage, DAMAGES, setTaint } from "./harm";
+import type { RolloutCase } from "../../world/engine/fleet";
+import { addSystemPods, type Damage, DAMAGES, setTaint } from "../../world/engine/harm";
 
 const start = { controllers: ["c1"], workers: ["w1"], all: { timeouts: { ready: 60 } } };
 

@@ -1,7 +1,7 @@
 /** Every disruption, crossed with every refusal and every kind of damage (safety.md 36). */
 import assert from "node:assert/strict";
 import type { SimHost, Simulation } from "../../world/sim";
-import type { FleetProgram, RolloutCase } from "./fleet";
+import type { FleetProgram, RolloutCase } from "../../world/engine/fleet";
 import {
     addSystemPods,
     assertRolledOut,
@@ -11,7 +11,7 @@ import {
     harmOnInterruption,
     type Inputs,
     isInterruption,
-} from "./harm";
+} from "../../world/engine/harm";
 
 const RUNS = ["the first run", "retry 1", "retry 2", "retry 3"];
 const [CONTROLLERS, WORKERS] = [

@@ -5,8 +5,8 @@ import type { MaintenanceArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { StatusError } from "../../world/sim/servers/api-request";
 import { isRestart } from "../../world/support/upgrade";
-import type { Fleet, RolloutCase } from "./fleet";
-import { addSystemPods, assertRolledOut, DAMAGES, harmOnInterruption, isInterruption } from "./harm";
+import type { Fleet, RolloutCase } from "../../world/engine/fleet";
+import { addSystemPods, assertRolledOut, DAMAGES, harmOnInterruption, isInterruption } from "../../world/engine/harm";
 
 const all = { timeouts: { ready: 40 } };
 const ONE = { controllers: ["c1"], workers: ["w1"], all };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Scene } from "../../world/engine/scene";
 import { DROP_IN, isRestart } from "../../world/support/upgrade";
-import { DAMAGES } from "./harm";
+import { DAMAGES } from "../../world/engine/harm";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
 const POLICY = "/etc/k0s/audit.yaml";

@@ -4,7 +4,7 @@ import { addDaemonSet } from "../../world/sim/k0s/system-pods";
 import { ran, type Scene } from "../../world/engine/scene";
 import type { SharedInputs } from "../../world/engine/scene-program";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
-import { DAMAGES, failingPod } from "./harm";
+import { DAMAGES, failingPod } from "../../world/engine/harm";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
 const ONE = { cp: "c1", pools: { pool: "w1" } };

@@ -5,7 +5,7 @@ import { atNth, type Matcher, serviceActionOf } from "../../world/engine/events"
 import type { Scene } from "../../world/engine/scene";
 import { controllersOf, holdersOf, withSpec } from "../../world/engine/settings";
 import { StatusError } from "../../world/sim/servers/api-request";
-import { editConfig } from "../drift/manual-edits";
+import { editConfig } from "../../world/engine/drift/manual-edits";
 
 const ONE = { cp: "c1", pools: { pool: "w1" }, plain: true } as const;
 const THREE = { ...ONE, cp: "c1 c2 c3" } as const;

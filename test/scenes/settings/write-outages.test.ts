@@ -9,7 +9,7 @@ import { controllersOf, holdersOf, storedDrift, withSpec } from "../../world/eng
 import { RESOURCES } from "../../world/sim";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { StatusError } from "../../world/sim/servers/api-request";
-import { editConfig } from "../drift/manual-edits";
+import { editConfig } from "../../world/engine/drift/manual-edits";
 
 const ONE = { cp: "c1", pools: { pool: "w1" }, plain: true } as const;
 const THREE = { ...ONE, cp: "c1 c2 c3" } as const;

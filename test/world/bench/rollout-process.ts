@@ -1,7 +1,7 @@
 /** A child process that simulates rollouts. It uses virtual time, because a real rollout of 300 workers takes hours. */
 import assert from "node:assert/strict";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
-import { addSystemPods } from "../../scenes/rollout/harm";
+import { addSystemPods } from "../engine/harm";
 import { RESOURCES, type Simulation, startSimulation } from "../sim";
 import { registerProgram } from "../engine/scene-program";
 import { Stack } from "../engine/stack";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { editFile } from "../../scenes/drift/manual-edits";
+import { editFile } from "./drift/manual-edits";
 import { RESOURCES } from "../sim";
 import { describeScenes, type SceneCase } from "./describe-scenes";
 import { resetK0s } from "./manual-changes";

@@ -1,7 +1,7 @@
 /** A running cluster, the stack that has adopted it, and the commands that a test can run. README.md has an example. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { addSystemPods } from "../../scenes/rollout/harm";
+import { addSystemPods } from "./harm";
 import { RESOURCES, type Simulation } from "../sim";
 import type { Applications } from "../sim/apps/applications";
 import { isReady } from "../sim/k0s/kubelet";

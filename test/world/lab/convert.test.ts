@@ -4,7 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
-import { asProgram } from "../../scenes/e2e/guide-program";
+import { asProgram } from "../support/guide-program";
 import { assertCluster } from "./checks";
 import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { c1, c2, CONTROLLER_FLAGS, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";

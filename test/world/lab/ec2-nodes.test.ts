@@ -4,7 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { before, it } from "mocha";
-import { balancerHooks } from "../../scenes/examples/example";
+import { balancerHooks } from "../support/example";
 import type { Engine } from "../support/engine";
 import { killProcess } from "../support/engine-processes";
 import { assertErasedAndTerminated, assertInstancesFormCluster, assertTargets, type Nodes } from "./aws/outcomes";

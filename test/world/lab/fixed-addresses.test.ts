@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
-import { asProgram, guideProgram } from "../../scenes/e2e/guide-program";
+import { asProgram, guideProgram } from "../support/guide-program";
 import { ec2InstancesOf } from "../support/machines";
 import { assertCluster, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";

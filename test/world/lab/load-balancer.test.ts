@@ -1,7 +1,7 @@
 /** Tests that no request through a network load balancer fails while controllers are replaced, rebooted or upgraded. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
-import { balancerHooks } from "../../scenes/examples/example";
+import { balancerHooks } from "../support/example";
 import { ApiWriter } from "./api-writer";
 import { assertCluster } from "./checks";
 import {

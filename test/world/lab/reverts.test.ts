@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { withField } from "../../../provider/model/settings/config-fields";
-import { balancerHooks } from "../../scenes/examples/example";
+import { balancerHooks } from "../support/example";
 import { assertCluster, eventually } from "./checks";
 import {
     addMachine,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
-import { balancerHooks } from "../../scenes/examples/example";
+import { balancerHooks } from "../support/example";
 import { ApiWriter } from "./api-writer";
 import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";

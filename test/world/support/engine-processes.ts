@@ -1,6 +1,10 @@
 /** Finds and kills the processes of a Pulumi run, using /proc. */
+import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
+
+/** Real time within which a provider whose CLI was killed has ended; no stage here takes as long on the slowest machine. */
+const LIMIT = 300_000;
 
 /** `cli` is `pulumi` itself, `provider` is the dynamic-provider process, and `other` is a launcher or a subprocess. */
 export interface EngineProcess {
@@ -27,6 +31,15 @@ export function killProcess({ pid }: EngineProcess): void {
         process.kill(pid, "SIGKILL");
     } catch {
         // The process has already exited.
+    }
+}
+
+/** Fails where a process of the engine lives on. */
+export async function allEnded(engine: { processes(): EngineProcess[] }): Promise<void> {
+    const end = performance.now() + LIMIT;
+    while (engine.processes().length > 0) {
+        assert.ok(performance.now() < end, `still running: ${JSON.stringify(engine.processes())}`);
+        await new Promise((resolve) => setTimeout(resolve, 50));
     }
 }
 

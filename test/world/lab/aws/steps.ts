@@ -1,6 +1,6 @@
 /** The steps that several EC2 scenes share. */
 import assert from "node:assert/strict";
-import { balancerHooks } from "../../../scenes/examples/example";
+import { balancerHooks } from "../../support/example";
 import { ApiWriter } from "../api-writer";
 import { eventually } from "../checks";
 import { GATEWAY, type Machine } from "../machines";

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { firstLine } from "../../../../provider/basics/text";
-import { allEnded } from "../../../scenes/e2e/ends";
+import { allEnded } from "../../support/engine-processes";
 import { eventually } from "../checks";
 import type { Lab, RefreshOption } from "../lab";
 import { bootMachine, CONTROLLER_FLAGS, destroyMachine, type Machine, WORKER_FLAGS } from "../machines";

@@ -1,7 +1,7 @@
 /** A manual change from the table of drift, which precedes the edit in every third trial. */
 import { isObject } from "../../../../provider/model/raw-object";
-import type { DriftRow } from "../../../scenes/drift/row";
-import { DRIFT_TABLE } from "../../../scenes/drift/table";
+import type { DriftRow } from "../../engine/drift/row";
+import { DRIFT_TABLE } from "../../engine/drift/table";
 import type { Scene } from "../../engine/scene";
 import type { SceneProgram } from "../../engine/scene-program";
 import { isWorkerName } from "../../engine/queries";

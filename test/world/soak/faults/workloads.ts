@@ -1,5 +1,5 @@
 /** The catalogue of faults that `--mode operator` injects into nodes and applications. */
-import { DAMAGES, setTaint } from "../../../scenes/rollout/harm";
+import { DAMAGES, setTaint } from "../../engine/harm";
 import type { Scene } from "../../engine/scene";
 import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../sim";
 import { zoneOf } from "../edits/requests";

@@ -2,7 +2,7 @@
  * `--mode rollouts`: nodes suffer lasting damage when a rollout interrupts them, and the user retries without repairing it.
  * No run may succeed or damage a second node, and one `up` must finish after the repair.
  */
-import { Fleet } from "../../../scenes/rollout/fleet";
+import { Fleet } from "../../engine/fleet";
 import {
     addSystemPods,
     assertRolledOut,
@@ -11,7 +11,7 @@ import {
     DISRUPTIONS,
     harmOnInterruption,
     type Inputs,
-} from "../../../scenes/rollout/harm";
+} from "../../engine/harm";
 import { atNth, isHostChange } from "../../engine/events";
 import { numbered } from "../cluster";
 import { type Mode, runTrial } from "../driver";

@@ -1,9 +1,9 @@
 /** Changes after which a node would not come back from a reboot as it is. */
 import assert from "node:assert/strict";
 import { parseDocument } from "yaml";
-import type { SimHost } from "../../world/sim";
-import { fakeK0sBinary, K0S_PATH } from "../../world/sim/model/k0s-binary";
-import type { Unit } from "../../world/sim/model/units";
+import type { SimHost } from "../../sim";
+import { fakeK0sBinary, K0S_PATH } from "../../sim/model/k0s-binary";
+import type { Unit } from "../../sim/model/units";
 import type { DriftRow } from "./row";
 
 export const CONFIG_PATH = "/etc/k0s/k0s.yaml";

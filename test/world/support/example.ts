@@ -2,9 +2,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import * as mke from "pulumi-mke";
-import type { Simulation } from "../../world/sim";
-import { root } from "../../world/support/root";
-import { asProgram } from "../e2e/guide-program";
+import type { Simulation } from "../sim";
+import { root } from "./root";
+import { asProgram } from "./guide-program";
 
 export function pathIn(example: string, file: string): string {
     return join(root, "examples", example, file);

@@ -1,9 +1,9 @@
 /** Every way to interrupt a running node, and every kind of lasting damage that can follow. */
 import assert from "node:assert/strict";
-import { RESOURCES, type SimEvent, type SimHost, type Simulation } from "../../world/sim";
-import { enableSandboxes } from "../../world/sim/k0s/pod-network";
-import { addDaemonSet, syncSystemPods } from "../../world/sim/k0s/system-pods";
-import { DROP_IN, LEGACY_DROP_IN, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
+import { RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
+import { enableSandboxes } from "../sim/k0s/pod-network";
+import { addDaemonSet, syncSystemPods } from "../sim/k0s/system-pods";
+import { DROP_IN, LEGACY_DROP_IN, NEXT_PATCH, upgradeTo } from "../support/upgrade";
 import type { Fleet, FleetProgram } from "./fleet";
 
 export type Inputs = NonNullable<FleetProgram["all"]>;

@@ -1,11 +1,11 @@
 /** Manual edits of what a program declares. Each returns a function that undoes it. */
 import assert from "node:assert/strict";
 import { stringify } from "yaml";
-import { withField } from "../../../provider/model/settings/config-fields";
-import type { Scene } from "../../world/engine/scene";
-import { K0S_YAML } from "../../world/engine/settings";
-import type { SimHost } from "../../world/sim";
-import { readConfig } from "../../world/sim/k0s/node-config";
+import { withField } from "../../../../provider/model/settings/config-fields";
+import type { Scene } from "../scene";
+import { K0S_YAML } from "../settings";
+import type { SimHost } from "../../sim";
+import { readConfig } from "../../sim/k0s/node-config";
 
 type Undo = () => void;
 

@@ -3,10 +3,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MkeControlPlaneArgs, MkeWorkerPoolArgs } from "pulumi-mke";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
-import type { SimEvent, Simulation } from "../../world/sim";
-import { registerProgram, type SharedInputs } from "../../world/engine/scene-program";
-import type { Outcome, Stack, UpOptions } from "../../world/engine/stack";
-import { isRestart } from "../../world/support/upgrade";
+import type { SimEvent, Simulation } from "../sim";
+import { registerProgram, type SharedInputs } from "./scene-program";
+import type { Outcome, Stack, UpOptions } from "./stack";
+import { isRestart } from "../support/upgrade";
 
 const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2", "w3"];
 const BALANCED = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };

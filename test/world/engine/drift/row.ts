@@ -1,6 +1,6 @@
-import type { Scene } from "../../world/engine/scene";
-import type { SharedInputs } from "../../world/engine/scene-program";
-import type { SimHost } from "../../world/sim";
+import type { Scene } from "../scene";
+import type { SharedInputs } from "../scene-program";
+import type { SimHost } from "../../sim";
 
 export type Role = "controller" | "worker";
 export type Origin = "joined" | "adopted";

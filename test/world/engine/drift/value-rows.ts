@@ -1,9 +1,9 @@
 /** Changes to what the program declares, and to the control plane. */
-import { RESOURCES } from "../../world/sim";
-import { helmChart } from "../../world/support/k0s-config";
+import { RESOURCES } from "../../sim";
+import { helmChart } from "../../support/k0s-config";
 import { editConfig, editFile, editUnit } from "./manual-edits";
 import type { DriftRow } from "./row";
-import { keyFileWith } from "../../world/support/key-file";
+import { keyFileWith } from "../../support/key-file";
 
 const KEYS = "/etc/k0s/keys.yaml";
 
