@@ -1,9 +1,9 @@
 "use strict";
 
 /**
- * Which tests each command runs, of all but those of `test/may-be-skipped.json`:
+ * A file's folder selects the command that runs it. The folders of `test/may-be-skipped.json` have their own commands.
  *
- * - `npm run test:fast`: the files that load no simulation, no engine and no real program of the machine.
+ * - `npm run test:fast`: the unit tests, on fakes.
  * - `npm test`: those, the adapters, single operations on a simulated cluster, and a few runs of the Pulumi engine.
  * - `npm run test:integration`: the remaining files: scenarios of many operations, upgrades and restores.
  * - `npm run test:long`: the tests with `@long` in their names, which the other commands leave out.
@@ -18,124 +18,41 @@ const { folders } = require("../test/may-be-skipped.json");
 
 const LONG = "@long";
 
-/** A file that loads one of these is not fast. */
-const WORLD = [
-    "world/sim/",
-    "world/support/dynamic-provider.js",
-    "world/support/engine.js",
-    "world/support/prerequisites.js",
-    "world/support/registry-server.js",
-];
+const UNIT_FOLDERS = /^(basics|cluster|decide|effects|hosts-file|inputs|lock|model|pipelines|run|sdk|stages|state)\//;
 
-/** Files that `npm test` leaves to `npm run test:integration`, so that it takes about five minutes on two cores. */
-const INTEGRATION = [
-    /^(scenes|world\/sim)\//,
-    /^operations\/(upgrade|version-checks|reverted-update|restart-triggers|living-node|backups|layout)/,
-    /^(cli\/restore|preview\/live-existing|docs\/sequences)/,
-];
+const isFast = (name) => UNIT_FOLDERS.test(name);
 
-/** Exceptions, so that `npm test` takes a cluster through its life cycle and replaces a node with the real engine. */
-const SMOKE = ["scenes/lifecycle/api-addresses.test.js", "scenes/replacement/replacement.e2e.test.js"];
-
-/** The longest files first, so that no worker is left with one of them in the end. */
-const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "scenes/configurations/", "scenes/", "world/sim/"];
-
-/** The number of jobs of `.ci/run --all` that share the long tests of a slow file; see test/world/support/shards.ts. */
-const SHARDS = {
-    "operations/upgrade-paths.test.js": 3,
-    "scenes/bootstrap/bootstrap.test.js": 3,
-    "scenes/configurations/configurations.test.js": 3,
-    "scenes/drift/table.test.js": 6,
-    "scenes/rollout/combined-edits.e2e.test.js": 4,
-    "scenes/rollout/combined-upgrades.e2e.test.js": 4,
-    "scenes/lifecycle/components.e2e.test.js": 2,
-    "scenes/dead-nodes/dead-machines.e2e.test.js": 3,
-    "scenes/removal/declared-cluster.e2e.test.js": 3,
-    "scenes/drift/drift.e2e.test.js": 2,
-    "scenes/joining/failed-create.e2e.test.js": 2,
-    "scenes/replacement/fixed-addresses.e2e.test.js": 2,
-    "scenes/replacement/machine-guards.e2e.test.js": 3,
-    "scenes/interrupted/gone-wrong.e2e.test.js": 4,
-    "scenes/security/keys.e2e.test.js": 2,
-    "scenes/interrupted/killed.e2e.test.js": 4,
-    "scenes/interrupted/killed-between.e2e.test.js": 2,
-    "scenes/languages/languages.e2e.test.js": 4,
-    "scenes/lifecycle/life.e2e.test.js": 2,
-    "scenes/removal/listed-hosts.e2e.test.js": 3,
-    "scenes/preview/live-preview.e2e.test.js": 3,
-    "scenes/scale/many-nodes.e2e.test.js": 2,
-    "scenes/drift/outside.e2e.test.js": 2,
-    "scenes/languages/plugin.e2e.test.js": 3,
-    "scenes/removal/removal.e2e.test.js": 3,
-    "scenes/restore/restore.e2e.test.js": 1,
-    "scenes/rollout/upgrade.e2e.test.js": 1,
-    "scenes/examples/clouds.test.js": 4,
-    "scenes/examples/machines.test.js": 2,
-    "scenes/interrupted/killed.test.js": 7,
-    "scenes/interrupted/killed-lost.test.js": 2,
-    "scenes/interrupted/killed-successor.test.js": 3,
-    "scenes/interrupted/killed-upgrade.test.js": 5,
-    "scenes/interrupted/others-at-work.test.js": 2,
-    "scenes/matrix/matrix.test.js": 3,
-    "scenes/rollout/rollout.test.js": 11,
-    "scenes/states/states.test.js": 9,
-};
+/** `npm test` keeps `scenes/smoke`, which takes a cluster through its life cycle and replaces a node with the real engine. */
+const isIntegration = (name) => /^(scenes|world\/sim)\//.test(name) && !name.startsWith("scenes/smoke/");
 
 /**
- * Slow files that only `.ci/run --all` runs. Of any other file, `.ci/run` runs the tests that are not long.
+ * Only `.ci/run --all` runs the scenes in a folder `slow`. Of any other file, `.ci/run` runs the tests that are not long.
  * test/docs/short-list.test.ts checks that each safety rule keeps a main test.
  */
-const ONLY_WITH_ALL = [
-    "operations/layout.test.js",
-    "operations/upgrade-images.test.js",
-    "scenes/concurrency/join-during-removal.test.js",
-    "scenes/drift/blocked-repairs.test.js",
-    "scenes/drift/new-machine-id.test.js",
-    "scenes/drift/outside.e2e.test.js",
-    "scenes/drift/safe-repairs.test.js",
-    "scenes/drift/values.test.js",
-    "scenes/drift/wiped-bystanders.test.js",
-    "scenes/examples/clouds.test.js",
-    "scenes/examples/machines.test.js",
-    "scenes/interrupted/killed-between.e2e.test.js",
-    "scenes/interrupted/killed-lost.test.js",
-    "scenes/joining/failed-create.e2e.test.js",
-    "scenes/preview/blocked-previews.test.js",
-    "scenes/replacement/fixed-successors.test.js",
-    "scenes/replacement/new-controller-hosts.e2e.test.js",
-    "scenes/replacement/rebuild.e2e.test.js",
-    "scenes/replacement/secret-hosts.test.js",
-    "scenes/replacement/stranded-workers.test.js",
-    "scenes/restore/restore.e2e.test.js",
-    "scenes/rollout/combined-edits.e2e.test.js",
-    "scenes/rollout/combined-upgrades.e2e.test.js",
-    "scenes/scale/large-cluster.test.js",
-    "scenes/scale/many-nodes.e2e.test.js",
-    "scenes/settings/agent-rollouts.test.js",
-    "scenes/settings/drop-in-combinations.test.js",
-    "scenes/settings/drop-in-interruptions.test.js",
-    "scenes/settings/drop-ins.test.js",
-    "scenes/settings/helm.test.js",
-    "scenes/settings/reinstall.e2e.test.js",
-    "scenes/settings/rollback-evidence.test.js",
-    "scenes/workloads/inherited-rules.test.js",
-];
+const isSlow = (name) => /^scenes\/.*\/slow\//.test(name);
 
 const root = dirname(__dirname);
 const tests = join(root, "dist", "test");
 const fileOf = (name) => join(tests, name);
+const sourceFileOf = (name) => join(root, "test", name.replace(/js$/, "ts"));
 
-/** What was compiled of a file that is there no longer is no test of ours. */
-const hasSource = (name) => existsSync(join(root, "test", name.replace(/js$/, "ts")));
+/**
+ * A scene whose file starts with `// @shards 3` divides its long tests among three jobs of `.ci/run --all`; see
+ * test/world/support/shards.ts. Returns 0 for other files.
+ */
+const shardsOf = (name) => Number(/^\/\/ @shards (\d+)$/m.exec(readFileSync(sourceFileOf(name), "utf8"))?.[1] ?? 0);
 
-/** Names below `dist/test`. */
+/** Names below `dist/test`. The longest files come first, so that no worker is left with one of them in the end. */
 function allTests() {
     const left = Object.keys(folders).map((folder) => `${folder}/`);
-    const rank = (name) => FIRST.findIndex((start) => name.startsWith(start)) + 1 || FIRST.length + 1;
+    // A compiled file outlives a source that was moved or deleted.
     return readdirSync(tests, { recursive: true, encoding: "utf8" })
         .map((name) => name.replaceAll(sep, "/"))
-        .filter((name) => name.endsWith(".test.js") && hasSource(name) && !left.some((start) => name.startsWith(start)))
-        .sort((one, other) => rank(one) - rank(other) || one.localeCompare(other));
+        .filter((name) => name.endsWith(".test.js") && existsSync(sourceFileOf(name)))
+        .filter((name) => !left.some((start) => name.startsWith(start)))
+        .map((name) => ({ name, weight: name.startsWith("scenes/") ? 1 + shardsOf(name) : 0 }))
+        .sort((one, other) => other.weight - one.weight || one.name.localeCompare(other.name))
+        .map(({ name }) => name);
 }
 
 const sources = new Map();
@@ -159,15 +76,6 @@ function loadedBy(file) {
     const seen = new Set([file]);
     for (const one of seen) for (const required of sourceOf(one).required) seen.add(required);
     return seen;
-}
-
-function isFast(name) {
-    const world = WORLD.map(fileOf);
-    return [...loadedBy(fileOf(name))].every((file) => !world.some((start) => file.startsWith(start)));
-}
-
-function isIntegration(name) {
-    return INTEGRATION.some((pattern) => pattern.test(name)) && !SMOKE.includes(name) && !isFast(name);
 }
 
 /** The names of tests may be in the files of cases that this one loads. */
@@ -213,15 +121,16 @@ function runOf(set) {
 function ciJobs() {
     const job = (isExtra, command) => `${isExtra ? "extra " : ""}tests ${command}`;
     const mocha = (batch) => `mocha ${batch.map((name) => `dist/test/${name}`).join(" ")}`;
-    const isSlow = (name) => ONLY_WITH_ALL.includes(name);
-    const shardsOf = (name) =>
-        Array.from({ length: SHARDS[name] + 1 }, (_, index) =>
-            job(index > 0 || isSlow(name), `TEST_SHARD=${index}/${SHARDS[name]} ${mocha([name])}`),
+    const shardJobs = (name, count) =>
+        Array.from({ length: count + 1 }, (_, index) =>
+            job(index > 0 || isSlow(name), `TEST_SHARD=${index}/${count} ${mocha([name])}`),
         );
-    const unsharded = allTests().filter((name) => !(name in SHARDS));
+    const { sharded = [], unsharded } = Object.groupBy(allTests(), (name) =>
+        shardsOf(name) > 0 ? "sharded" : "unsharded",
+    );
     const usual = unsharded.filter((name) => !isSlow(name));
     return [
-        ...Object.keys(SHARDS).flatMap(shardsOf),
+        ...sharded.flatMap((name) => shardJobs(name, shardsOf(name))),
         ...batchesOf(usual.filter(isIntegration)).map((batch) => job(false, `${mocha(batch)} -g ${LONG} --invert`)),
         ...batchesOf(usual.filter(hasLong)).map((batch) => job(true, `${mocha(batch)} -g ${LONG}`)),
         ...unsharded.filter(isSlow).map((name) => job(true, mocha([name]))),

@@ -95,10 +95,10 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "docs/changing-nodes.md": [
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
         ["pulumi preview", cannot(MACHINES, e2e("lifecycle/life", "a preview in which nothing is known yet"))],
-        ["pulumi up", cannot(MACHINES, e2e("replacement/replacement", "cloud: cloud.url, image"))],
+        ["pulumi up", cannot(MACHINES, e2e("smoke/replacement", "cloud: cloud.url, image"))],
         ["kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", cannot(MACHINE)],
-        ["pulumi config set workerType-a m6i.4xlarge", cannot(MACHINES, example("clouds", '"mke:workerType-a"'))],
-        ["pulumi up", cannot(MACHINES, example("clouds", "cloud.disrupted"))],
+        ["pulumi config set workerType-a m6i.4xlarge", cannot(MACHINES, example("slow/clouds", '"mke:workerType-a"'))],
+        ["pulumi up", cannot(MACHINES, example("slow/clouds", "cloud.disrupted"))],
         ["kubectl wait --for=condition=Ready node/NODE --timeout=10m && kubectl uncordon NODE", cannot(MACHINE)],
         ["pulumi up --refresh", cannot(MACHINES, e2e("dead-nodes/dead-machines", "{ refresh: true }"))],
         ["pulumi up --replace URN", cannot(MACHINES, e2e("lifecycle/components", "{ replace: [instance] }"))],
@@ -218,7 +218,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ['npm install "git+$REPO"', INSTALLED],
         ["pulumi stack init prod", QUICK_START],
         ["pulumi config set --secret privateKey < ~/.ssh/id_ed25519", QUICK_START],
-        ["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))],
+        ["pulumi up", cannot(MACHINES, example("slow/clouds", "await engine.up(program)"))],
         ["npm ci", ci("npm ci")],
         ["pulumi stack init dev", QUICK_START],
         ["pulumi config set mke:controller 10.77.0.11", QUICK_START],
@@ -227,16 +227,16 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
         ["pulumi up", cannot(MACHINES, e2e("examples/printed-programs", "examples/quickstart/index.ts"))],
     ],
-    "examples/ec2/README.md": [["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))]],
+    "examples/ec2/README.md": [["pulumi up", cannot(MACHINES, example("slow/clouds", "await engine.up(program)"))]],
     "examples/esc-keys/README.md": [
         [
             "pulumi env init mke/prod --file environment.yaml",
-            cannot("it needs Pulumi Cloud", example("machines", 'textOf("esc-keys", "environment.yaml")')),
+            cannot("it needs Pulumi Cloud", example("slow/machines", 'textOf("esc-keys", "environment.yaml")')),
         ],
-        ["pulumi up", cannot(MACHINES, example("machines", 'exampleProgram(sim, "esc-keys")'))],
+        ["pulumi up", cannot(MACHINES, example("slow/machines", 'exampleProgram(sim, "esc-keys")'))],
     ],
     "examples/from-nothing/README.md": [
-        ["pulumi up", cannot(MACHINES, example("machines", 'exampleProgram(sim, "from-nothing"'))],
+        ["pulumi up", cannot(MACHINES, example("slow/machines", 'exampleProgram(sim, "from-nothing"'))],
     ],
     "examples/unit-test/README.md": [
         ["npm test", cannot(REGISTRY, { file: "test/docs/unit-test.test.ts", words: '["--test", "index.test.js"]' })],

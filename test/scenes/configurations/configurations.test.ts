@@ -1,3 +1,4 @@
+// @shards 3
 /** Runs a node lifecycle for each k0s configuration in `test/world/fixtures/shapes`. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";

@@ -1,3 +1,4 @@
+// @shards 3
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { ABC, asAdvised, Outage, PERMITTED } from "../e2e/outage";

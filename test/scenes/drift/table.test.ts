@@ -1,3 +1,4 @@
+// @shards 6
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -7,7 +7,7 @@ import { describeEngine } from "../e2e/scene";
 
 const BALANCER = "10.77.0.1";
 
-// ../examples/clouds.test.ts checks the transcript of a new AMI.
+// slow/clouds.test.ts checks the transcript of a new AMI.
 describeEngine("the README's program for an existing cluster", (start) => {
     it("prints the README's transcripts for a wiped controller and a deleted controller", async () => {
         const config = { spec: { api: { externalAddress: BALANCER } } };

@@ -1,3 +1,4 @@
+// @shards 3
 import type { RawObject } from "../../../provider/model/raw-object";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";

@@ -1,3 +1,4 @@
+// @shards 5
 import assert from "node:assert/strict";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";

@@ -1,3 +1,4 @@
+// @shards 4
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { RESOURCES, type SimEvent } from "../../world/sim";

@@ -1,3 +1,4 @@
+// @shards 7
 import { adding, describeKilled, removing } from "./killing";
 import { ON_LOST_MACHINES, ON_MACHINES_THAT_LIVE } from "./operations";
 import { everywhere, spread } from "./spread";

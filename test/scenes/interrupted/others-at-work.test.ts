@@ -1,3 +1,4 @@
+// @shards 2
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";

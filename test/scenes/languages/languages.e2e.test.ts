@@ -1,3 +1,4 @@
+// @shards 4
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @shards 2
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";

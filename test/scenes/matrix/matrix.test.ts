@@ -1,3 +1,4 @@
+// @shards 3
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { type DocumentCell, readDocument } from "./document";

@@ -1,3 +1,4 @@
+// @shards 3
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";

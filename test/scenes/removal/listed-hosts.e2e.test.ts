@@ -1,3 +1,4 @@
+// @shards 3
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { RESOURCES } from "../../world/sim";

@@ -1,3 +1,4 @@
+// @shards 3
 /** Runs in which Pulumi deletes or stops machines without calling the provider of their nodes (safety.md 45). */
 import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";

@@ -1,3 +1,4 @@
+// @shards 11
 import { join } from "node:path";
 import { after, describe, it } from "mocha";
 import { ForkedCases } from "../../world/engine/forked-cases";

@@ -1,3 +1,4 @@
+// @shards 9
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";

@@ -10,11 +10,12 @@ const IN_MEMORY = [
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|states\/|interrupted\/(killed(?!.*\.e2e\.)|another-between|others-at-work|power-cut))/,
     /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|health\/)/,
-    /^operations\/(upgrade-|version-checks|reverted-update|restart-triggers|living-node|layout)/,
+    /^scenes\/(upgrade\/(upgrade-|version-checks)|rollout\/(reverted-update|restart-triggers))/,
+    /^scenes\/(dead-nodes\/living-node|joining\/layout)/,
     /^(scenes\/lifecycle\/(drain|mke|dead-predecessor)|preview\/live-existing|docs\/sequences)/,
 ];
 
 /** `file` is relative to `dist/test`. A process uses that transport only if this holds for all of its files. */
 export function runsInMemory(file: string): boolean {
-    return IN_MEMORY.some((pattern) => pattern.test(file));
+    return IN_MEMORY.some((pattern) => pattern.test(file.replace("/slow/", "/")));
 }

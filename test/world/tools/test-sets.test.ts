@@ -81,6 +81,19 @@ describe("the test sets", () => {
             "provider/dynamic-provider",
         ];
         assert.deepEqual(slowFiles.filter(isFast), []);
+        const needsMore = /world\/(sim|support\/(engine|dynamic-provider|prerequisites))"/;
+        const misfiled = fast.spec.filter((file) => needsMore.test(readFileSync(join(root, file), "utf8")));
+        assert.deepEqual(misfiled, []);
+    });
+
+    it("leave the scenes of a folder `slow` to `.ci/run --all`, and no other file", () => {
+        const shortFiles = jobs.filter((job) => !job.startsWith("extra ")).flatMap(filesOf);
+        const slowFiles = integration.spec.filter((file) => file.includes("/slow/"));
+        assert.ok(slowFiles.length > 0);
+        assert.deepEqual(
+            integration.spec.filter((file) => !shortFiles.includes(file)),
+            slowFiles,
+        );
     });
 });
 
