@@ -4,7 +4,7 @@
  * tracks whether the node has been changed.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { CancelledError } from "./errors";
+import { RefusedError } from "./errors";
 
 export interface Cancellable {
     readonly host: string;
@@ -32,7 +32,7 @@ export function throwIfCancelled(stage: string, { isReversible }: { readonly isR
     if (scope?.isCancelled() !== true) return;
     if (isReversible !== true && (scope.hasChanged || scope.isUnderway())) return;
     const advice = "Run the command again to continue, or revert the program.";
-    throw new CancelledError({ stage, host: scope.host, what: "the run was cancelled", advice });
+    throw new RefusedError({ stage, host: scope.host, what: "the run was cancelled", advice }, "cancelled");
 }
 
 export function isCancelled(): boolean {

@@ -39,11 +39,29 @@ export interface Diagnosis extends Message {
     readonly topic?: Topic;
 }
 
+/** The part that has failed, for the callers to which the same kind means something else there. */
+export type Source =
+    /** The search for a helper controller, so the node's own host is not the cause. */
+    | "helper-search"
+    /** The probe of the node's host, whose result contradicts the inputs or the state. */
+    | "probe"
+    /** The SSH login to a controller. */
+    | "login"
+    /** The SSH login to a host that a restore has declared gone. */
+    | "lost-host"
+    /** The command of `connection.tunnel`. That says nothing about its destination. */
+    | "tunnel"
+    /** A running controller's file with the credentials for its API server or etcd. */
+    | "credentials"
+    /** The cluster's storage, which is not the etcd that k0s manages. No other controller would do better. */
+    | "storage";
+
 export interface ErrorDetails extends Message {
     /** What was being done, as in the log: `joining etcd`. */
     readonly stage: string;
     /** The host's address. Absent if the error does not concern a single host. */
     readonly host?: string | undefined;
+    readonly source?: Source | undefined;
     readonly exitCode?: number | undefined;
     /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
     readonly timeoutsToRaise?: readonly string[] | undefined;
@@ -58,6 +76,8 @@ export interface ErrorDetails extends Message {
     readonly isFinal?: boolean;
     /** The SSH server has rejected every credential. */
     readonly isLoginRejected?: true;
+    /** The host is new, and may only have rejected the login because its authorized key is not installed yet. */
+    readonly mayKeyBeLate?: true;
     /** Neither the connection settings nor the environment have an SSH credential. */
     readonly lacksCredentials?: true;
     /** The controllers that a search has tried, if none of them has responded to SSH. */
@@ -101,6 +121,13 @@ export function isFailure<Kind extends FailureKind>(
     ...kinds: readonly (Kind | readonly Kind[])[]
 ): error is Failure<Kind> {
     return error instanceof MkeError && (kinds.length === 0 || kinds.flat().some((kind) => kind === error.kind));
+}
+
+export function comesFrom(
+    error: unknown,
+    ...sources: readonly Source[]
+): error is MkeError & { details: { source: Source } } {
+    return isFailure(error) && sources.some((source) => source === error.details.source);
 }
 
 /** Awaits `call`. `answer` converts a failure of these kinds, or every failure for "any". Other errors propagate. */
@@ -172,17 +199,12 @@ export class InputError extends MkeError {
  * the operation had already changed, usually nothing.
  */
 export class RefusedError extends MkeError {
-    readonly kind: (typeof REFUSAL)[number] = "refused";
-}
-
-/** The host has changed since it was probed, and nothing was installed yet. The operation plans again. */
-export class HostChangedError extends RefusedError {
-    override readonly kind = "host-changed";
-}
-
-/** The user has pressed Ctrl-C (safety.md 18). */
-export class CancelledError extends RefusedError {
-    override readonly kind = "cancelled";
+    constructor(
+        details: ErrorDetails,
+        readonly kind: (typeof REFUSAL)[number] = "refused",
+    ) {
+        super(details);
+    }
 }
 
 /** A file on the machine that runs Pulumi cannot be read or written. */
@@ -207,12 +229,6 @@ export class ConnectionError extends MkeError {
     }
 }
 
-/** A running controller lacks a file with the credentials for its API server or etcd. */
-export class MissingCredentialsError extends ConnectionError {}
-
-/** The command of `connection.tunnel` did not start, or was interrupted. That says nothing about its destination. */
-export class TunnelError extends ConnectionError {}
-
 const TUNNEL_ADVICE =
     'Set `connection.tunnel: "command"` on every node, also in `cluster.connection` if you set that, to connect through a command on the host instead (CLI: `--tunnel command`).';
 
@@ -228,30 +244,10 @@ export const BASTION_FORWARDING_ADVICE: Advice = [
 ];
 
 /** Unlike other connection errors, this is a finding about the host, which does respond. */
-export class ForwardingForbiddenError extends ConnectionError {
-    constructor(details: Omit<ErrorDetails, "what"> & Partial<Pick<ErrorDetails, "what">>) {
-        const what = "its SSH server forbids port forwarding";
-        super({
-            what,
-            advice: [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE],
-            ...details,
-            isHardened: true,
-            kind: "no-forwarding",
-        });
-    }
-
-    /** Searches `error` and its causes. */
-    static findIn(error: unknown): ForwardingForbiddenError | undefined {
-        if (error instanceof ForwardingForbiddenError) return error;
-        return error instanceof Error ? this.findIn(error.cause) : undefined;
-    }
-}
-
-/** The host's key does not match `hostKey`. This is never retried or bypassed. */
-export class HostKeyError extends ConnectionError {
-    constructor(details: ErrorDetails) {
-        super({ ...details, kind: "host-key" });
-    }
+export function forwardingForbiddenError(details: Omit<ErrorDetails, "what"> & Partial<ErrorDetails>): ConnectionError {
+    const what = "its SSH server forbids port forwarding";
+    const advice = [TUNNEL_ADVICE, ALLOW_FORWARDING_ADVICE];
+    return new ConnectionError({ what, advice, ...details, isHardened: true, kind: "no-forwarding" });
 }
 
 /** A remote command failed, or its output cannot be parsed. */
@@ -289,15 +285,19 @@ export function isTransient(error: unknown): error is MkeError {
     return isFailure(error) && (error.details.isTransient ?? isFailure(error, UNREACHABLE, "api-busy"));
 }
 
-/** Searches `error` and its causes for one with `isHardened`. */
+/** Searches `error` and its causes. */
+export function findCause(error: unknown, matches: (failure: MkeError) => boolean): MkeError | undefined {
+    if (isFailure(error) && matches(error)) return error;
+    return error instanceof Error ? findCause(error.cause, matches) : undefined;
+}
+
 export function findHardenedHostError(error: unknown): MkeError | undefined {
-    if (error instanceof MkeError && error.details.isHardened) return error;
-    return error instanceof Error ? findHardenedHostError(error.cause) : undefined;
+    return findCause(error, ({ details }) => details.isHardened === true);
 }
 
 /** The error whose advice makes a running controller usable: it lacks only a file, or a setting of sshd. */
 export function findRepairableError(error: unknown): MkeError | undefined {
-    return error instanceof MissingCredentialsError ? error : findHardenedHostError(error);
+    return comesFrom(error, "credentials") ? error : findHardenedHostError(error);
 }
 
 export function isDropped(error: unknown): error is Failure<"dropped"> {

@@ -33,7 +33,7 @@ import { caFingerprint } from "../adapters/host/probe";
 import { readConfig, readYaml, type RuntimeConfig } from "./config-files";
 import { serviceCommandOf } from "./helper-binary";
 import { requireK0sManagedEtcd } from "./storage";
-import { K0sUnresponsive, NeverJoined, NoLeader, NotInstalled, UnusableHelper } from "./unusable-helper";
+import { NoLeader, UnusableHelper } from "./unusable-helper";
 import { keepsMachineId } from "../model/membership/machine-id";
 
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
@@ -266,13 +266,13 @@ function requireControllerStatus({
     if (status.state === "responding") {
         if (status.role === "controller") return status;
         const reason = "it is a worker";
-        throw units.controller === undefined ? new NotInstalled(reason) : new UnusableHelper(reason);
+        throw new UnusableHelper(reason, units.controller === undefined ? "not-installed" : undefined);
     }
-    if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
+    if (units.controller === undefined) throw new UnusableHelper("no controller is installed on it", "not-installed");
     const reason = `its k0s does not respond (unit ${units.controller.activeState}): ${status.reason}`;
     // The database may also be in a custom directory. `etcdDirectories` is undefined if k0s.yaml cannot be read.
     const mayHaveData = data.etcdDatabase || data.etcdDirectories?.length !== 0;
-    throw mayHaveData ? new K0sUnresponsive(reason) : new NeverJoined(reason);
+    throw new UnusableHelper(reason, mayHaveData ? "k0s-unresponsive" : "never-joined");
 }
 
 export async function readControllerIdentity({

@@ -17,12 +17,12 @@ import type { ControllerAddress } from "../model/inputs";
 import { parseLostHosts } from "../model/recovery/lost-hosts";
 import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import type { ClusterConnection, ControllerClientFactory } from "./controller";
-import { NoEvidenceOfCluster, CandidateWithOtherCa, CandidateInOtherCluster } from "./unusable-helper";
+import { UnusableHelper } from "./unusable-helper";
 import { connectToFirstUsable, type CandidateResult } from "./first-usable";
 import { failFastIfHostLost } from "./lost-hosts";
-import { type SkippedCandidate, toSkippedCandidate } from "./no-helper";
+import { hasNoSession, type SkippedCandidate, toSkippedCandidate } from "./no-helper";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
-import { AwayError, type ControllerRequest, findController, type HostOpener, wasUsable } from "./shared-controller";
+import { type ControllerRequest, findController, type HostOpener, wasUsable } from "./shared-controller";
 import { DATA_DIR, DEFAULT_K0S_PATH } from "../model/machine/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
@@ -213,7 +213,7 @@ async function inspectCandidate(
             connection: await connectCandidate(request, candidate, deadline, (probedFacts) => (facts = probedFacts)),
         };
     } catch (error) {
-        if (needsOnlyOneController(request) && error instanceof AwayError && isFailure(error, UNREACHABLE))
+        if (needsOnlyOneController(request) && hasNoSession(error) && isFailure(error, UNREACHABLE))
             request.unresponsiveHosts?.markUnresponsive(candidate.host, startedAt);
         return toSkippedCandidate(candidate.host, error, facts);
     }
@@ -223,8 +223,8 @@ async function inspectCandidate(
  * The target may well belong to the cluster. It is still skipped as "without cluster" (`hasNoCluster`), so that
  * helper.ts does not count it when asking whether any controller besides the target might exist.
  */
-function skipTargetError(reason: string): NoEvidenceOfCluster {
-    return new NoEvidenceOfCluster(reason);
+function skipTargetError(reason: string): UnusableHelper {
+    return new UnusableHelper(reason, "is-target");
 }
 
 async function connectCandidate(
@@ -285,5 +285,5 @@ export async function connectAndCheckPins(
     if (mismatch === undefined) return connection;
     connection.close();
     const hasExpectedId = request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId;
-    throw hasExpectedId ? new CandidateWithOtherCa(mismatch) : new CandidateInOtherCluster(mismatch);
+    throw new UnusableHelper(mismatch, hasExpectedId ? "other-ca" : "other-cluster");
 }

@@ -12,29 +12,28 @@
  * This file decides which controllers to try, and in which order. helper-candidates.ts inspects them.
  */
 import type { Deadline } from "../basics/deadline";
-import { isFailure, type MkeError, UNREACHABLE } from "../basics/errors";
+import { comesFrom, isFailure, type MkeError, UNREACHABLE } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { withoutWaiting } from "../basics/retry-scope";
 import { type Member, memberIdToHex } from "../model/cluster";
 import type { HostFacts, OperationRecord } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import type { ClusterConnection } from "./controller";
-import { NoEvidenceOfCluster, CandidateInOtherCluster, UnusableHelper } from "./unusable-helper";
+import { isUnusable, showsNoCluster, UnusableHelper } from "./unusable-helper";
 import { type CandidateRequest, connectAndCheckPins, findHelperAmong, TARGET_REASON } from "./helper-candidates";
 import { DeferredHostKeyMismatch } from "./host-key-mismatch";
-import { LostHostError } from "./lost-hosts";
+import { lostHostError } from "./lost-hosts";
 import {
-    LoneControllerError,
+    hasNoSession,
+    loneControllerError,
     noHelperError,
-    OtherClusterError,
+    otherClusterError,
     type PreviousControllers,
     type SkippedCandidate,
     toSkippedCandidate,
 } from "./no-helper";
 import { conditionOf } from "./outage";
 import { parseRemovedControllers, wasRemoved } from "./removed-controllers";
-import { AwayError } from "./shared-controller";
-import { UnsupportedStorageError } from "./storage";
 
 export type { ClusterConnection } from "./controller";
 
@@ -154,7 +153,7 @@ function searchFailedError(request: HelperRequest, { skipped, targetState, stack
     return noHelperError(
         searchContext,
         skipped.map((candidate) =>
-            isLost(candidate) ? toSkippedCandidate(candidate.host, new LostHostError(candidate.host)) : candidate,
+            isLost(candidate) ? toSkippedCandidate(candidate.host, lostHostError(candidate.host)) : candidate,
         ),
     );
 }
@@ -213,7 +212,7 @@ async function discoverViaTarget(
         return (await request.discoverControllers?.(deadline, onProbed)) ?? [];
     } catch (error) {
         if (!isFailure(error, UNREACHABLE)) throw error;
-        const shouldReportLater = possibleMembers(search).length > 0 || error instanceof LostHostError;
+        const shouldReportLater = possibleMembers(search).length > 0 || comesFrom(error, "lost-host");
         if (!shouldReportLater) throw error;
         search.targetState = { ...toSkippedCandidate(target, error), hasNoSession: true };
         return [];
@@ -281,7 +280,7 @@ async function connectViaTargetIfAlone(
         (probedFacts) => void (facts = probedFacts),
     ).catch((error: unknown) => {
         // The target belongs to no cluster, so the search continues without it.
-        if (error instanceof NoEvidenceOfCluster) return undefined;
+        if (showsNoCluster(error)) return undefined;
         if (otherControllers.length === 0) throwIfOnlyControllerUnusable(host, error, facts, deadline);
         // `UnusableHelper` is a finding about the controller, such as a leaderless etcd. Any other error, such as
         // an SSH failure, aborts the search.
@@ -313,14 +312,14 @@ function throwIfOnlyControllerUnusable(
     facts: HostFacts | undefined,
     deadline: Deadline,
 ): void {
-    if (error instanceof CandidateInOtherCluster) throw new OtherClusterError(host, error);
-    // After a LoneControllerError, the caller may try to start k0s.
-    if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error, facts);
+    if (isUnusable(error, "other-cluster", "other-ca")) throw otherClusterError(host, error);
+    // After this error, the caller may try to start k0s.
+    if (isReachableButDown(error) && !deadline.expired) throw loneControllerError(host, error, facts);
 }
 
-/** True if SSH works, but the controller cannot be queried. An `AwayError` means that there is no SSH session. */
+/** True if SSH works, but the controller cannot be queried. */
 function isReachableButDown(error: unknown): boolean {
-    if (error instanceof AwayError || error instanceof UnsupportedStorageError) return false;
+    if (hasNoSession(error) || comesFrom(error, "storage")) return false;
     return isFailure(error) || error instanceof UnusableHelper;
 }
 

@@ -1,4 +1,4 @@
-import { HostKeyError, isFailure, type MkeError } from "../basics/errors";
+import { ConnectionError, isFailure, type MkeError } from "../basics/errors";
 import type { ControllerAddress } from "../model/inputs";
 import { changedHostKeysAdvice, type SkippedCandidate } from "./no-helper";
 
@@ -8,7 +8,7 @@ import { changedHostKeysAdvice, type SkippedCandidate } from "./no-helper";
  * Suppose that an operation changes the controller c1 (the "target"), and the cluster was restored on a new machine at
  * c1's address. The host key in the Pulumi state no longer matches, although c1 runs the right cluster. The search then
  * proceeds as follows:
- * 1. Asking c1 for other controllers fails with a HostKeyError. `deferError` stores the error.
+ * 1. Asking c1 for other controllers fails with `host-key`. `deferError` stores the error.
  * 2. If the user has confirmed the new machine, the search logs in to c1, and identifies it by the expected cluster CA.
  * 3. If that fails too, `rethrow` reports the stored error.
  */
@@ -38,7 +38,11 @@ export class DeferredHostKeyMismatch {
         const isOnlyController = candidates.every(({ host }) => host === target.host);
         if (usesPassword && isOnlyController) throw error;
         const others = this.skipped.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
-        this.error = new HostKeyError({ ...error.details, advice: changedHostKeysAdvice([target.host, ...others]) });
+        this.error = new ConnectionError({
+            ...error.details,
+            kind: "host-key",
+            advice: changedHostKeysAdvice([target.host, ...others]),
+        });
         return [];
     };
 

@@ -3,18 +3,15 @@
  * may still list such a host. This module keeps operations from waiting for the full SSH timeout on it.
  */
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
-import { isFailure, UNREACHABLE } from "../basics/errors";
+import { ConnectionError, isFailure, UNREACHABLE } from "../basics/errors";
 import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
-import { AwayError } from "./shared-controller";
 
 /** Milliseconds to wait for a lost host. The host is still tried, because another machine may have its address now. */
 const LOST_HOST_TIMEOUT = 3000;
 
-/** A lost host does not respond. The base class, `AwayError`, covers any host without an SSH session. */
-export class LostHostError extends AwayError {
-    constructor(host: string) {
-        super({ stage: "connecting", host, what: "it was declared gone in a restore, and does not respond" });
-    }
+export function lostHostError(host: string): ConnectionError {
+    const what = "it was declared gone in a restore, and does not respond";
+    return new ConnectionError({ stage: "connecting", source: "lost-host", host, what });
 }
 
 /**
@@ -29,22 +26,20 @@ export async function failFastIfHostLost<T>(
 ): Promise<T> {
     if (unresponsiveHosts === undefined) return attempt();
     const isLostAndAlreadyFailed = unresponsiveHosts.isLost(host) && unresponsiveHosts.has(host);
-    if (isLostAndAlreadyFailed) throw new LostHostError(host);
+    if (isLostAndAlreadyFailed) throw lostHostError(host);
     const startedAt = performance.now();
     const lostHostDeadline = Deadline.after(lostHostTimeout);
     const result = attempt();
     const { whenLost, stopWatching } = unresponsiveHosts.watchForLoss(host);
     // The run may learn that the host is lost only while the attempt is in progress. The short deadline applies as soon
     // as that is known. For any other host, this promise never settles.
-    const timeoutIfLost = whenLost.then(() =>
-        awaitWithDeadline(lostHostDeadline, result, () => new LostHostError(host)),
-    );
+    const timeoutIfLost = whenLost.then(() => awaitWithDeadline(lostHostDeadline, result, () => lostHostError(host)));
     try {
         return await Promise.race([result, timeoutIfLost]);
     } catch (error) {
         if (!unresponsiveHosts.isLost(host) || !isFailure(error, UNREACHABLE)) throw error;
         unresponsiveHosts.markUnresponsive(host, startedAt);
-        throw new LostHostError(host);
+        throw lostHostError(host);
     } finally {
         stopWatching();
     }

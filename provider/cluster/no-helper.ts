@@ -9,13 +9,13 @@ import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import {
     adviceText,
+    comesFrom,
     ConnectionError,
     findHardenedHostError,
     findRepairableError,
     isFailure,
     MAY_PASS,
     type MkeError,
-    type NO_CLUSTER,
     reasonOf,
     RefusedError,
     UNREACHABLE,
@@ -24,22 +24,11 @@ import { currentRetryContext } from "../basics/retry-scope";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
-import { FIND_HELPER_STAGE } from "./same-cluster";
+import { HELPER_SEARCH } from "./same-cluster";
 import { hostOf } from "./cluster-view";
-import {
-    InvalidYaml,
-    NeverJoined,
-    NoEvidenceOfCluster,
-    NoLeader,
-    NotInstalled,
-    CandidateWithOtherCa,
-    K0sUnresponsive,
-} from "./unusable-helper";
+import { InvalidYaml, isUnusable, NoLeader, showsNoCluster } from "./unusable-helper";
 import { confirmNewMachinesAdvice } from "../model/waivers";
-import { LostHostError } from "./lost-hosts";
 import { type ControllerCondition, conditionOf, type ControllerState, describeOutage } from "./outage";
-import { AwayError } from "./shared-controller";
-import { UnsupportedStorageError } from "./storage";
 
 const NONE_USABLE = "none of the controllers can be used";
 const PIN_NEW_CA_ADVICE =
@@ -50,12 +39,10 @@ const PIN_NEW_CA_ADVICE =
  * The target is the only remaining controller and is reachable by SSH, but its cluster cannot be queried. The error's
  * advice also says what to do if k0s cannot be started there.
  */
-export class LoneControllerError extends RefusedError {
-    override readonly kind = "lone-controller";
-
-    constructor(host: string, cause: unknown, facts?: HostFacts) {
-        super({
-            stage: FIND_HELPER_STAGE,
+export function loneControllerError(host: string, cause: unknown, facts?: HostFacts): RefusedError {
+    return new RefusedError(
+        {
+            ...HELPER_SEARCH,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
             advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
@@ -64,33 +51,16 @@ export class LoneControllerError extends RefusedError {
                 isServerError(cause) ||
                 (awaitsStart() && toSkippedCandidate(host, cause, facts).condition === "running"),
             cause,
-        });
-    }
+        },
+        "lone-controller",
+    );
 }
 
 /** The target is the only listed controller, and serves a different cluster than the node belongs to. */
-export class OtherClusterError extends RefusedError {
-    override readonly kind = "other-cluster";
-
-    constructor(host: string, cause: Error) {
-        const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
-        const advice = cause instanceof CandidateWithOtherCa ? PIN_NEW_CA_ADVICE : undefined;
-        super({ stage: FIND_HELPER_STAGE, host, what, advice, topic: "foreign-cluster", cause });
-    }
-}
-
-export class NoClusterError extends RefusedError {
-    override readonly kind: (typeof NO_CLUSTER)[number] = "no-cluster";
-}
-
-/** The state has controllers, but their addresses are secret. */
-export class SecretHostsError extends NoClusterError {
-    override readonly kind = "secret-hosts";
-}
-
-/** No listed host is a controller, but the program or the state names a cluster. */
-export class ClusterNotFoundError extends RefusedError {
-    override readonly kind = "cluster-gone";
+export function otherClusterError(host: string, cause: Error): RefusedError {
+    const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
+    const advice = isUnusable(cause, "other-ca") ? PIN_NEW_CA_ADVICE : undefined;
+    return new RefusedError({ ...HELPER_SEARCH, host, what, advice, topic: "foreign-cluster", cause }, "other-cluster");
 }
 
 /** A candidate that cannot be the helper, with the reason. */
@@ -122,16 +92,15 @@ export interface SkippedCandidate extends ControllerState {
     /** The candidate has the expected cluster ID, but another CA. */
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
-    readonly storageError?: UnsupportedStorageError;
+    readonly storageError?: MkeError;
     readonly repairAdvice?: string | undefined;
     readonly hardenedHostError?: MkeError | undefined;
 }
 
 /** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
 export function toSkippedCandidate(host: string, error: unknown, facts?: HostFacts): SkippedCandidate {
-    const isK0sUnresponsive = error instanceof K0sUnresponsive || isFailure(error, "port-closed");
-    const isDown =
-        isK0sUnresponsive || error instanceof NoLeader || error instanceof NeverJoined || error instanceof NotInstalled;
+    const isK0sUnresponsive = isUnusable(error, "k0s-unresponsive") || isFailure(error, "port-closed");
+    const isDown = isK0sUnresponsive || error instanceof NoLeader || isUnusable(error, "never-joined", "not-installed");
     // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
     let condition: ControllerCondition | undefined;
     if (facts === undefined) condition = conditionFromError(error);
@@ -143,20 +112,25 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
         retryable: isFailure(error, MAY_PASS),
-        hasNoCluster: error instanceof NoEvidenceOfCluster,
-        isBlank: error instanceof NotInstalled,
-        neverJoined: error instanceof NeverJoined,
-        hasNoSession: error instanceof AwayError,
+        hasNoCluster: showsNoCluster(error),
+        isBlank: isUnusable(error, "not-installed"),
+        neverJoined: isUnusable(error, "never-joined"),
+        hasNoSession: hasNoSession(error),
         isLoginRejected: isFailure(error) && error.details.isLoginRejected === true,
         hasOtherHostKey: isFailure(error, "host-key"),
         isK0sUnresponsive,
         hasTimedOut: isFailure(error, "timeout"),
         hasServerError: error instanceof NoLeader || isServerError(error),
-        hasOtherCa: error instanceof CandidateWithOtherCa,
-        ...(error instanceof UnsupportedStorageError && { storageError: error }),
+        hasOtherCa: isUnusable(error, "other-ca"),
+        ...(comesFrom(error, "storage") && { storageError: error }),
         repairAdvice: repairAdviceOf(error),
         hardenedHostError: findHardenedHostError(error),
     };
+}
+
+/** The controller is unreachable, or denies access. The kind tells which. */
+export function hasNoSession(error: unknown): boolean {
+    return comesFrom(error, "login", "lost-host");
 }
 
 function isServerError(error: unknown): boolean {
@@ -171,7 +145,7 @@ export function repairAdviceOf(error: unknown): string | undefined {
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {
     // "lost": the host is unreachable, and was declared permanently gone when a backup was restored.
-    if (error instanceof LostHostError) return "lost";
+    if (comesFrom(error, "lost-host")) return "lost";
     return isFailure(error, UNREACHABLE) ? "unreachable" : undefined;
 }
 
@@ -252,7 +226,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
 
     const details = {
-        stage: FIND_HELPER_STAGE,
+        ...HELPER_SEARCH,
         host: isNewCluster ? target : undefined,
         what: describeFailure(reportedCandidates, isNewCluster),
         evidence: output,
@@ -266,9 +240,9 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
-    if (isNewCluster) return new (hasSecretHosts ? SecretHostsError : NoClusterError)(details);
+    if (isNewCluster) return new RefusedError(details, hasSecretHosts ? "secret-hosts" : "no-cluster");
     if (reportedCandidates.some(({ retryable }) => retryable)) return new ConnectionError(details);
-    return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
+    return new RefusedError(details, hasNoController ? "cluster-gone" : "refused");
 }
 
 /** Adds the target's own failure if other controllers have failed too, or if a restore declared the target gone. */
@@ -347,7 +321,7 @@ function otherControllerAdvice(
     const changed = candidates.filter(({ hasOtherHostKey }) => hasOtherHostKey).map(({ host }) => host);
     const rotationAdvice = `After a change of keys: ${documentPath("security.md")}#rotating-keys.`;
     const isAboutCredentials = rejectAllLogins(candidates);
-    const mayListLostHosts = mayBeLastController && candidates.some(({ hasNoSession }) => hasNoSession);
+    const mayListLostHosts = mayBeLastController && candidates.some((candidate) => candidate.hasNoSession);
     return adviceText([
         changed.length > 0 ? changedHostKeysAdvice(changed) : undefined,
         isAboutCredentials ? [CREDENTIALS_ADVICE, rotationAdvice] : undefined,

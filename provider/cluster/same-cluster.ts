@@ -7,6 +7,7 @@ import type { ClusterConnection } from "./controller";
 
 /** A stage name. The "helper" is the existing controller through which an operation accesses the cluster. */
 export const FIND_HELPER_STAGE = "finding a usable controller";
+export const HELPER_SEARCH = { stage: FIND_HELPER_STAGE, source: "helper-search" } as const;
 
 /** Milliseconds between comparisons of the member lists, which differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];
@@ -103,7 +104,7 @@ function differentClustersError(identities: readonly ClusterIdentity[]): Refused
     );
     const haveSameIdAndCa = new Set(idsAndCas).size === 1;
     return new RefusedError({
-        stage: FIND_HELPER_STAGE,
+        ...HELPER_SEARCH,
         what: haveSameIdAndCa
             ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",

@@ -17,7 +17,7 @@ import { ConnectionError, isFailure, NO_ACCESS, UNREACHABLE } from "../basics/er
 import { sha256Hex } from "../basics/hash";
 import type { Connection, ControllerAddress } from "../model/inputs";
 import { ReadBatcher } from "../basics/read-batcher";
-import { FIND_HELPER_STAGE } from "./same-cluster";
+import { HELPER_SEARCH } from "./same-cluster";
 import {
     type ClusterConnection,
     type ControllerClientFactory,
@@ -37,9 +37,6 @@ import { SharedClients } from "./shared-clients";
 const IDENTITY_MAX_AGE = 2000;
 /** The same limit for the host's facts. This limit is longer, because a probe requires remote commands. */
 const FACTS_MAX_AGE = 60_000;
-
-/** No SSH session could be had: the host is unreachable, or denies access. The kind tells which. */
-export class AwayError extends ConnectionError {}
 
 export type HostOpener = (address: string, connection: Connection) => HostView;
 
@@ -151,8 +148,7 @@ class SharedController {
 
     private awaitInspection(request: ControllerRequest): Promise<Inspection> {
         const { host } = request.controller;
-        const timeoutError = (): Error =>
-            new ConnectionError({ stage: FIND_HELPER_STAGE, host, what: "no response in time" });
+        const timeoutError = (): Error => new ConnectionError({ ...HELPER_SEARCH, host, what: "no response in time" });
         return awaitWithDeadline(
             request.deadline,
             this.findInFlightInspection(request) ?? this.batcher.read(request),
@@ -294,7 +290,7 @@ class SharedController {
 /** Callers share controllers only if they use the same `HostOpener` function. */
 const controllerCache = new WeakMap<HostOpener, Map<string, SharedController>>();
 
-/** Inspects a controller. Throws `AwayError` if its host is unreachable. */
+/** Inspects a controller. The error's source is `login` if its host is unreachable, or denies access. */
 export function findController(
     request: ControllerRequest,
     openHost: HostOpener,
@@ -347,5 +343,5 @@ function isWithinAge(timestamp: number, milliseconds: number): boolean {
 function classifySshError(error: unknown): unknown {
     if (!isFailure(error, UNREACHABLE, NO_ACCESS)) return error;
     const kind = isFailure(error, UNREACHABLE) ? error.kind : "no-access";
-    return new AwayError({ ...error.details, kind, cause: error });
+    return new ConnectionError({ ...error.details, source: "login", kind, cause: error });
 }

@@ -1,21 +1,17 @@
 import { describeUnsupportedStorage } from "../adapters/k0s/storage";
-import { RefusedError, nothingChangedNote } from "../basics/errors";
+import { nothingChangedNote, RefusedError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 
 /**
- * The cluster does not use the etcd that k0s manages, so it has no members to add or remove. The search for a usable
- * controller reports this error instead of silently skipping the controller.
- */
-export class UnsupportedStorageError extends RefusedError {}
-
-/**
- * Throws an UnsupportedStorageError unless the cluster uses the etcd that k0s manages. `nodeConfig`: the effective
- * configuration.
+ * Refuses a cluster that does not use the etcd that k0s manages, because it has no members to add or remove. The search
+ * for a usable controller reports this error instead of skipping the controller.
+ * `nodeConfig`: the effective configuration.
  */
 export function requireK0sManagedEtcd(address: string, status: HostFacts["status"], nodeConfig: unknown): void {
     const problem = findStorageProblem(status, nodeConfig);
     if (problem === undefined) return;
-    throw new UnsupportedStorageError({
+    throw new RefusedError({
+        source: "storage",
         stage: "looking for the cluster",
         host: address,
         what: `${problem}, which is not supported`,

@@ -1,5 +1,5 @@
 import { closeAll } from "../adapters/ssh/pool";
-import { isFailure, messageOf } from "../basics/errors";
+import { comesFrom, isFailure, messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { deepPrintable } from "../basics/text";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
@@ -120,8 +120,7 @@ async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, 
         return deepPrintable(buildHostReport(identity, await dryRun(run, inputsWithTimeout, state)));
     } catch (error) {
         // The "helper" is the controller through which the cluster is accessed.
-        const hasNoHelper = isFailure(error) && error.details.stage === FIND_HELPER_STAGE;
-        if (!hasNoHelper) return { identity, failure: error };
+        if (!comesFrom(error, "helper-search")) return { identity, failure: error };
         const report = failedHostReport(identity, messageOf(error));
         const service = await probeService({ inputs: inputsWithTimeout, state: state ?? {} });
         return { ...report, clusterUnavailable: true, ...omitUndefined({ service }) };

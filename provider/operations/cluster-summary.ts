@@ -8,7 +8,6 @@ import { withNextStep } from "../basics/next-step";
 import { formatCount, shortList } from "../basics/text";
 import { clusterHeadline } from "../decide/etcd/headline";
 import { countVoters } from "../decide/plans/plan-common";
-import { WAITING_STAGE } from "../decide/plans/refusal";
 import { nodeKindOf } from "../model/inputs";
 import type { EtcdReading } from "../model/membership/etcd-reading";
 import type { RawObject } from "../model/raw-object";
@@ -33,8 +32,7 @@ export function withSummary(error: unknown, run: Run, node: RawObject, isUpdate:
     if (isUpdate && !run.clusterOf(clusterId).changes.unreported.has(String(node["host"]))) return error;
     const summary = summarize(run, clusterId);
     // Ctrl-C fails every node that waits.
-    const isStopped = cause.kind === "cancelled" || cause.details.stage === WAITING_STAGE;
-    if (summary === undefined || (isStopped && !isFirstInRun(run, "summary", clusterId))) return error;
+    if (summary === undefined || (cause.kind === "cancelled" && !isFirstInRun(run, "summary", clusterId))) return error;
     const extended = withNextStep(cause).withAddedAdvice({ effect: summary });
     // Pulumi prints the `reasons` of an error that carries state, instead of its message.
     const texts = { message: extended.message, reasons: [extended.message] };

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { beginChange, inCancelScope, markNodeChanged } from "../../provider/basics/cancel-scope";
 import { Deadline, waitFor, type WaitOptions } from "../../provider/basics/deadline";
-import { CancelledError } from "../../provider/basics/errors";
 import { bestEffort } from "../../provider/basics/best-effort";
 
 function afterCtrlC<T>(run: () => Promise<T>, isUnderway = false): Promise<T> {
@@ -24,14 +23,14 @@ function changeAndWait(options?: Partial<WaitOptions<string>>): Promise<string> 
 describe("Ctrl-C within an operation", () => {
     it("aborts the wait of an unchanged node, while a changed node finishes", async () => {
         const changed = afterCtrlC(changeAndWait);
-        await assert.rejects(afterCtrlC(twoPolls), CancelledError);
+        await assert.rejects(afterCtrlC(twoPolls), { kind: "cancelled" });
         assert.equal(await changed, "finished");
     });
 
     it("aborts a reversible wait after the first change", async () => {
         await assert.rejects(
             afterCtrlC(() => changeAndWait({ isReversible: true })),
-            CancelledError,
+            { kind: "cancelled" },
         );
     });
 
@@ -43,14 +42,14 @@ describe("Ctrl-C within an operation", () => {
     it("prevents the first change", async () => {
         await assert.rejects(
             afterCtrlC(() => Promise.resolve("recording").then(beginChange)),
-            CancelledError,
+            { kind: "cancelled" },
         );
     });
 
     it("is not mistaken for missing optional information", async () => {
         await assert.rejects(
             afterCtrlC(() => bestEffort(twoPolls())),
-            CancelledError,
+            { kind: "cancelled" },
         );
     });
 });

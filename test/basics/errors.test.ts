@@ -7,7 +7,6 @@ import {
     ApiError,
     CommandError,
     ConnectionError,
-    HostKeyError,
     InputError,
     isFailure,
     LockError,
@@ -106,11 +105,6 @@ describe("the kind of a failure", () => {
         const answer = (error: Error): Promise<string> => recover(Promise.reject(error), "any", ({ kind }) => kind);
         assert.equal(await answer(new LockError(details)), "lock");
         await assert.rejects(answer(new TypeError("a bug")), TypeError);
-    });
-
-    it("is always `host-key` for a host key mismatch", () => {
-        const said = { ...details, kind: "no-response" };
-        assert.equal(new HostKeyError(said).kind, "host-key");
     });
 
     it("is stored with the cause and the API's code", () => {

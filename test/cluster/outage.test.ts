@@ -3,11 +3,13 @@ import { describe, it } from "mocha";
 import { UnresponsiveHosts } from "../../provider/model/machine/unresponsive-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { connectToFirstUsable, type CandidateResult } from "../../provider/cluster/first-usable";
-import { LostHostError, failFastIfHostLost } from "../../provider/cluster/lost-hosts";
+import { failFastIfHostLost } from "../../provider/cluster/lost-hosts";
 import { type ControllerCondition, describeOutage } from "../../provider/cluster/outage";
-import { adviceText } from "../../provider/basics/errors";
+import { adviceText, comesFrom } from "../../provider/basics/errors";
 
 const never = <T>(): Promise<T> => new Promise(() => undefined);
+
+const isLost = (error: unknown): boolean => comesFrom(error, "lost-host");
 
 describe("the description of an outage", () => {
     /** `voters`: as the etcd of the last host lists them. */
@@ -62,10 +64,10 @@ describe("an attempt to reach a host that a restore declared gone", () => {
         const silent = new UnresponsiveHosts();
         const waiting = failFastIfHostLost(silent, "10.0.0.1", never, 1);
         silent.declareLost(["10.0.0.1"]);
-        await assert.rejects(waiting, LostHostError);
+        await assert.rejects(waiting, isLost);
         await assert.rejects(
             failFastIfHostLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
-            LostHostError,
+            isLost,
         );
     });
 

@@ -12,7 +12,6 @@ import type { ControllerClientFactory } from "../../provider/cluster/controller"
 import { type ClusterConnection, connectCluster, type HelperRequest } from "../../provider/cluster/helper";
 import type { HostFacts } from "../../provider/model/host";
 import { readCachedCluster } from "../../provider/cluster/snapshot-cache";
-import { LoneControllerError } from "../../provider/cluster/no-helper";
 import type { Connection } from "../../provider/model/inputs";
 import { silentLog } from "../../provider/basics/log";
 import { loopbackHost } from "../world/support/loopback-host";
@@ -150,7 +149,7 @@ describe("the shared connection to a controller", () => {
         const { kube } = await lone();
         assert.equal((await lone()).kube, kube);
         world.facts.set("10.0.0.1", { ...controllerFacts(1), status: { state: "unresponsive", reason: "no socket" } });
-        await assert.rejects(lone(), LoneControllerError);
+        await assert.rejects(lone(), { kind: "lone-controller" });
     });
 
     it("is replaced after SSH is lost, without disturbing users of the old one", async () => {

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { classifyEtcdError } from "../../provider/adapters/etcd/errors";
 import { errorFromResponse } from "../../provider/adapters/kube/errors";
 import { ConnectionError } from "../../provider/basics/errors";
-import { LoneControllerError, noHelperError, toSkippedCandidate } from "../../provider/cluster/no-helper";
+import { loneControllerError, noHelperError, toSkippedCandidate } from "../../provider/cluster/no-helper";
 import { buildHostReport } from "../../provider/inspect/host-report";
 import { acquireTimeoutError } from "../../provider/lock/acquire-errors";
 import type { LockClock } from "../../provider/lock/timing";
@@ -113,7 +113,7 @@ describe("the advice of an error", () => {
         const asking = { target: "10.0.0.9", mayBeLastController: false, isClusterKnown: true };
         const errors = [
             noHelperError(asking, [toSkippedCandidate("10.0.0.1", expired)]),
-            new LoneControllerError("10.0.0.1", expired),
+            loneControllerError("10.0.0.1", expired),
         ];
         for (const { message } of errors) {
             assert.match(message, /to renew its certificates \(`systemctl restart k0scontroller`\)/);

@@ -1,6 +1,6 @@
 import type { Etcd3, IOptions } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
-import { adviceText, MissingCredentialsError, MkeError } from "../../basics/errors";
+import { adviceText, ConnectionError, MkeError } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
 import { memberIdToHex } from "../../model/cluster";
 import { KUBE_SYSTEM_KEY, parseUid } from "../backup/snapshot";
@@ -61,7 +61,8 @@ export async function readEtcdCredentials(
         const path = `${dataDir}/pki/${name}`;
         const content = await host.readFile(path, deadline);
         if (content !== undefined) return content;
-        throw new MissingCredentialsError({
+        throw new ConnectionError({
+            source: "credentials",
             stage: "reading the etcd credentials",
             host: host.address,
             what: `${path} does not exist`,

@@ -1,6 +1,6 @@
 import { connect } from "node:tls";
 import type { Deadline } from "../../basics/deadline";
-import { isFailure, TunnelError, UNOBSERVED } from "../../basics/errors";
+import { comesFrom, isFailure, UNOBSERVED } from "../../basics/errors";
 import type { HostPort } from "../k0s/api-address";
 import type { HostView } from "./index";
 
@@ -19,7 +19,7 @@ export async function fetchTlsFingerprint(
     deadline: Deadline,
 ): Promise<string | undefined> {
     const socket = await sourceHost.connect(host, port, deadline).catch((error: unknown) => {
-        if (error instanceof TunnelError) throw error;
+        if (comesFrom(error, "tunnel")) throw error;
         if (isFailure(error, UNOBSERVED)) return undefined;
         throw error;
     });

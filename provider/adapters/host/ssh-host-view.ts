@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import type { Duplex, Readable } from "node:stream";
 import { Deadline } from "../../basics/deadline";
-import { CommandError, InputError, isFailure, MAY_PASS, messageOf, TunnelError, UNOBSERVED } from "../../basics/errors";
+import { comesFrom, CommandError, InputError, isFailure, MAY_PASS, messageOf, UNOBSERVED } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseScopedProbe, type ProbedFacts, type ProbeScope } from "./probe";
 import type { NodeKind } from "../../model/inputs";
@@ -213,7 +213,7 @@ export abstract class SshHostView implements HostView {
 }
 
 function classifyForwardError(error: unknown): "refused" | "blocked" {
-    if (!isFailure(error, UNOBSERVED) || error instanceof TunnelError) throw error;
+    if (!isFailure(error, UNOBSERVED) || comesFrom(error, "tunnel")) throw error;
     const message = messageOf(error);
     if (/refused/i.test(message)) return "refused";
     if (!isFailure(error, MAY_PASS)) throw error;

@@ -1,4 +1,4 @@
-import { MissingCredentialsError } from "../../basics/errors";
+import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { type HostPort, serverOfUrl } from "../../model/addresses";
 import type { HostView } from "../host";
@@ -22,7 +22,8 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
     const content = await host.readFile(path, deadline);
     const credentials = content === undefined ? undefined : parseAdminConf(content.toString("utf8"));
     if (credentials !== undefined) return credentials;
-    throw new MissingCredentialsError({
+    throw new ConnectionError({
+        source: "credentials",
         stage: "reading the API credentials",
         host: host.address,
         what: content === undefined ? `${path} does not exist` : `${path} lacks the CA, client certificate or key`,

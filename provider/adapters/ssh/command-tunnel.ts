@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Duplex } from "node:stream";
 import { Deadline } from "../../basics/deadline";
-import { ConnectionError, isDropped, isFailure, isTransient, TunnelError, UNREACHABLE } from "../../basics/errors";
+import { ConnectionError, isDropped, isFailure, isTransient, UNREACHABLE } from "../../basics/errors";
 import type { HostPort } from "../k0s/api-address";
 import { Relay } from "./relay";
 import { isRelayAddress, relayCommandLine } from "./relay-command";
@@ -63,7 +63,7 @@ export class CommandTunnel {
         } catch (error) {
             if (!isFailure(error, UNREACHABLE, "timeout")) throw error;
             const kind = isDropped(error) ? "dropped" : "no-response";
-            throw new TunnelError({ ...error.details, kind, isTransient: isTransient(error) });
+            throw new ConnectionError({ ...error.details, source: "tunnel", kind, isTransient: isTransient(error) });
         }
     }
 

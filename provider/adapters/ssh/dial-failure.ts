@@ -10,7 +10,6 @@ import {
 } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { AGENT_LABEL, type Credentials, KEY_VARIABLE, type ResolvedSettings } from "./credentials";
-import { LateKeyError } from "./late-authorized-key";
 import { type AlgorithmMismatch, AlgorithmOffers } from "./algorithm-offers";
 import { ProxyError } from "./openssh/proxy";
 import { configError } from "./openssh/tool";
@@ -141,7 +140,7 @@ export class DialFailureDiagnoser {
             unansweredPrompt === undefined
                 ? undefined
                 : `the server also prompted "${unansweredPrompt}", which cannot be answered automatically`;
-        const error = this.connectionError(
+        return this.connectionError(
             `authentication failed for user ${this.sshSettings.user} (tried: ${this.credentials.methodNames.join(", ")})`,
             {
                 ...details,
@@ -149,9 +148,9 @@ export class DialFailureDiagnoser {
                 advice: adviceText([advice, ROTATED_KEY_ADVICE]),
                 kind: "no-access",
                 isLoginRejected: true,
+                ...(this.mayKeyBePending && { mayKeyBeLate: true }),
             },
         );
-        return this.mayKeyBePending ? new LateKeyError(error.details) : error;
     }
 
     private authenticationError(cause: Error): ConnectionError {

@@ -11,7 +11,6 @@ import { Client } from "ssh2";
 import { type Deadline, timerDelay } from "../../basics/deadline";
 import {
     ConnectionError,
-    HostKeyError,
     isFailure,
     MAY_PASS,
     messageOf,
@@ -33,7 +32,7 @@ import {
     type HostKey,
 } from "./host-key";
 import { DialFailureDiagnoser, type DialLimit, unreachableAdvice } from "./dial-failure";
-import { shouldRetryRejectedLogin, pauseAfterRejection, LateKeyError } from "./late-authorized-key";
+import { isLateKey, shouldRetryRejectedLogin, pauseAfterRejection } from "./late-authorized-key";
 import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
 import type { LoginRequest } from "./login";
@@ -69,24 +68,24 @@ export interface DialTarget {
 
 /**
  * Retries until it connects, exceeds the input `connection.dialErrorLimit` or reaches the deadline. Throws
- * ConnectionError, HostKeyError, OtherMachineError or InputError.
+ * ConnectionError, OtherMachineError or InputError.
  *
  * Wrong credentials, a wrong host key and other lasting errors fail immediately, with one exception. On a new
- * machine, sshd can reject a login because cloud-init has not installed the authorized key yet. Such a rejection is a
- * `LateKeyError`. It is reported to `onLateKey` and retried, provided that `dialErrorLimit` is negative (unlimited).
+ * machine, sshd can reject a login because cloud-init has not installed the authorized key yet. Such a rejection has
+ * `mayKeyBeLate`. It is reported to `onLateKey` and retried, provided that `dialErrorLimit` is negative (unlimited).
  * `onLateKey` returns the number of rejections so far, including those of earlier calls.
  */
 export async function dial(
     target: DialTarget,
     route: Route,
     deadline: Deadline,
-    onLateKey: (rejection: LateKeyError) => number,
+    onLateKey: (rejection: MkeError) => number,
 ): Promise<DialedConnection> {
     const { host, pin } = target;
     const { sshSettings } = route;
     const expectedKey = pin?.hostKey ?? parseExpectedHostKey(sshSettings, host);
     let pause = FIRST_PAUSE;
-    let rejection: LateKeyError | undefined;
+    let rejection: MkeError | undefined;
     for (let failures = 1; ; failures += 1) {
         try {
             return await dialTryingKeyTypes(target, route, expectedKey, deadline);
@@ -94,7 +93,7 @@ export async function dial(
             if (!(error instanceof MkeError)) throw error;
             // The rejection may also come from a bastion. A nested `dial` call retries the bastion's login, but stops
             // when the current attempt times out. This loop continues the retries until the overall deadline.
-            if (error instanceof LateKeyError && sshSettings.dialErrorLimit < 0) {
+            if (isLateKey(error) && sshSettings.dialErrorLimit < 0) {
                 rejection = error;
                 pause = pauseAfterRejection(onLateKey(error), deadline.remaining) ?? Infinity;
             } else if (!isFailure(error, MAY_PASS)) throw error;
@@ -306,14 +305,15 @@ function hostKeyMismatchError(
     { host, pin }: DialTarget,
     expectedKey: ExpectedHostKey | undefined,
     presentedKeys: readonly HostKey[],
-): HostKeyError | OtherMachineError {
+): ConnectionError | OtherMachineError {
     const presentedText =
         presentedKeys.map((key) => `${key.type} ${key.fingerprint}`).join(", ") || "no key of that type";
     // A pin with an address means that this operation has connected before, so the key changed during the operation.
     if (pin?.address !== undefined) return changedHostError(host, pin, presentedText);
     const expectedText = [expectedKey?.type, expectedKey?.fingerprint].filter((part) => part !== undefined).join(" ");
     const expectation = pin === undefined ? `hostKey is ${expectedText}` : `the pinned key is ${expectedText}`;
-    return new HostKeyError({
+    return new ConnectionError({
+        kind: "host-key",
         stage: "connecting",
         host,
         what: `host key mismatch: ${expectation}, the host presented ${presentedText}`,

@@ -1,12 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import {
-    BASTION_FORWARDING_ADVICE,
-    ForwardingForbiddenError,
-    isFailure,
-    type MkeError,
-    UNREACHABLE,
-} from "../../basics/errors";
+import { BASTION_FORWARDING_ADVICE, isFailure, type MkeError, UNREACHABLE } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
 import { connectDeadlineOf, retrying } from "../../basics/retry";
 import type { ProxyConnection } from "../../model/inputs";
@@ -81,7 +75,7 @@ export class SshEndpoint {
             try {
                 return await this.forwardPort(address, port, deadline);
             } catch (error) {
-                if (!(error instanceof ForwardingForbiddenError)) throw error;
+                if (!isFailure(error, "no-forwarding")) throw error;
                 this.triesForwarding = false;
             }
         }
@@ -210,8 +204,8 @@ export class SshPool {
 }
 
 function throwBastionError(error: unknown): never {
-    if (!(error instanceof ForwardingForbiddenError)) throw error;
-    throw new ForwardingForbiddenError({ ...error.details, advice: BASTION_FORWARDING_ADVICE });
+    if (!isFailure(error, "no-forwarding")) throw error;
+    throw error.withDetails({ advice: BASTION_FORWARDING_ADVICE });
 }
 
 /** Hashed, so that the map's keys contain no credentials. */

@@ -1,5 +1,5 @@
 /** On a new machine, sshd can respond before cloud-init or a similar agent has installed the authorized key. */
-import { ConnectionError, type ErrorDetails } from "../../basics/errors";
+import { isFailure } from "../../basics/errors";
 import type { SshSettings } from "./credentials";
 
 /** Milliseconds. A shorter pause would accumulate sshd's PerSourcePenalties, which are 5 s per failure. */
@@ -20,16 +20,14 @@ export function pauseAfterRejection(rejections: number, remaining: number): numb
 }
 
 /**
- * The host rejected a login, possibly because the key is not installed yet. The connection loop in dial.ts recognises
- * this class and may try again.
+ * The host rejected a login, possibly because the key is not installed yet. The connection loop in dial.ts may try
+ * again.
  *
  * Its kind is `no-access` nevertheless, so that other callers do not mistake the rejection for an unreachable host.
  * The node of an unreachable host may be removed from the cluster as dead (safety.md 25).
  */
-export class LateKeyError extends ConnectionError {
-    constructor(details: ErrorDetails) {
-        super({ ...details, kind: "no-access" });
-    }
+export function isLateKey(error: unknown): boolean {
+    return isFailure(error) && error.details.mayKeyBeLate === true;
 }
 
 /**

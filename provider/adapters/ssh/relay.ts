@@ -4,11 +4,10 @@ import {
     adviceText,
     ConnectionError,
     type ErrorDetails,
-    ForwardingForbiddenError,
+    forwardingForbiddenError,
     isDropped,
     messageOf,
     TimeoutError,
-    TunnelError,
 } from "../../basics/errors";
 import { formatHostPort } from "../../model/addresses";
 import type { HostPort } from "../k0s/api-address";
@@ -50,7 +49,7 @@ export class Relay {
         await this.expect(["dialing"], deadline, () => {
             const what = "the tunnel's command did not start in time";
             const advice = "Check for a shell startup file or forced command that is slow, or waits for input.";
-            return new TunnelError({ ...this.context, what, advice });
+            return new ConnectionError({ ...this.context, source: "tunnel", what, advice });
         });
     }
 
@@ -100,14 +99,14 @@ export class Relay {
         }
     }
 
-    private interruptedError(cause?: unknown): TunnelError {
+    private interruptedError(cause?: unknown): ConnectionError {
         const what = cause === undefined ? "the tunnel's command was interrupted" : messageOf(cause);
         const kind = cause === undefined || isDropped(cause) ? "dropped" : "no-response";
-        return new TunnelError({ ...this.context, what, cause, kind });
+        return new ConnectionError({ ...this.context, source: "tunnel", what, cause, kind });
     }
 
-    private unusableError(exitCode?: number): ForwardingForbiddenError {
-        return new ForwardingForbiddenError({
+    private unusableError(exitCode?: number): ConnectionError {
+        return forwardingForbiddenError({
             ...this.context,
             what: 'the command of `connection.tunnel: "command"` does not work on this host',
             exitCode,

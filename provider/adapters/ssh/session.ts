@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatHostPort } from "../../model/addresses";
 import { awaitWithDeadline, type Deadline, timerDelay } from "../../basics/deadline";
-import { ConnectionError, ForwardingForbiddenError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
+import { ConnectionError, forwardingForbiddenError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
 import type { DialedConnection } from "./dial";
 import { describeConnectionError } from "./dial-failure";
 import type { SshPeer } from "./peer";
@@ -322,7 +322,7 @@ export class SshSession {
         if (error instanceof MkeError) return error;
         const stage = `connecting to ${formatHostPort({ host: address, port })}`;
         const details = { stage, host: this.host, cause: error };
-        if (reasonCodeOf(error) === ADMINISTRATIVELY_PROHIBITED) return new ForwardingForbiddenError(details);
+        if (reasonCodeOf(error) === ADMINISTRATIVELY_PROHIBITED) return forwardingForbiddenError(details);
         return new ConnectionError({
             ...details,
             what: messageOf(error).replace("(SSH) Channel open failure: ", ""),

@@ -9,14 +9,14 @@
  * In this file, a "session" is an established SSH connection, and a "dial" is an attempt to establish a session.
  */
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
-import { ConnectionError, isFailure, MAY_PASS, NO_CONNECTION, recover } from "../../basics/errors";
+import { ConnectionError, isFailure, MAY_PASS, type MkeError, NO_CONNECTION, recover } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
 import { dial, type DialedConnection } from "./dial";
 import { unreachableAdvice } from "./dial-failure";
 import type { HostKey } from "./host-key";
-import { LateKeyError } from "./late-authorized-key";
+import { isLateKey } from "./late-authorized-key";
 import { type MachinePin, peerKey } from "./peer";
 import type { Queue } from "../../basics/queue";
 import { type OpenStream, resolveRoute } from "./route";
@@ -49,7 +49,7 @@ export class SharedConnections {
      * Set while a dial retries a rejected login. On a new VM, sshd can respond before cloud-init has installed the
      * authorized key. A caller that times out meanwhile gets this error instead of a generic timeout.
      */
-    private rejection: LateKeyError | undefined;
+    private rejection: MkeError | undefined;
     /** Counted across dials, so that a new dial does not start again with the shortest pause. */
     private rejectionCount = 0;
     private hasLoggedIn = false;
@@ -79,7 +79,7 @@ export class SharedConnections {
                 return await awaitWithDeadline(deadline, pendingDial, () => this.timeoutError(deadline));
             } catch (error) {
                 // Another caller's dial may have had a shorter deadline, so retry if this caller has time left.
-                const mayPass = error instanceof LateKeyError || isFailure(error, MAY_PASS);
+                const mayPass = isLateKey(error) || isFailure(error, MAY_PASS);
                 if (isOwnAttempt || !mayPass || deadline.expired) throw error;
             }
         }
@@ -213,7 +213,7 @@ export class SharedConnections {
     }
 
     /** `input` names the resource input that set the deadline, such as `timeouts.connect`. */
-    private timeoutError({ input }: Deadline): ConnectionError {
+    private timeoutError({ input }: Deadline): MkeError {
         if (this.rejection !== undefined) return this.rejection;
         const port = this.resolvedPort ?? this.access.sshSettings.port ?? SSH_DEFAULTS.port;
         const reason = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);

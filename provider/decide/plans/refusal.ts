@@ -71,7 +71,7 @@ export const DELETE_ORDER_ADVICE = adviceText([
     "Nodes that depend on this resource (`dependsOn`) are always removed first.",
 ]);
 
-export function toRefusedError(refusal: Refusal, host: string | undefined): RefusedError {
+export function toRefusedError(refusal: Refusal, host: string | undefined, kind?: RefusedError["kind"]): RefusedError {
     const {
         stage = "planning the operation",
         what,
@@ -84,14 +84,8 @@ export function toRefusedError(refusal: Refusal, host: string | undefined): Refu
         followsFailure,
     } = refusal;
     const effect = adviceStatesEffect === true ? undefined : nothingChangedNote(begun);
-    return new RefusedError({
-        stage,
-        host,
-        what,
-        evidence,
-        advice: [effect, advice],
-        topic,
-        matrixCell,
-        followsFailure,
-    });
+    return new RefusedError(
+        { stage, host, what, evidence, advice: [effect, advice], topic, matrixCell, followsFailure },
+        kind,
+    );
 }

@@ -22,7 +22,7 @@ export function throwIfStopped(node: ManagedNode, hasBegun: boolean): void {
     if (hasBegun || isContinuingChange(node)) return;
     // A delete or an update sets `recheck`, which repeats checks such as whether another node has failed.
     const refusal = refuseAfterCancel(run.isCancelled) ?? recheck?.();
-    if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
+    if (refusal !== undefined) throw toRefusedError(refusal, inputs.host, run.isCancelled ? "cancelled" : "refused");
     // Record when the wait ended, so that the operation's logged duration excludes the time spent queued.
     run.waitEndTimes.set(nodeKey(nodeKindOf(inputs.role), inputs.owner), performance.now());
 }

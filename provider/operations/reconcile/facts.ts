@@ -313,5 +313,11 @@ function isHelperItself(host: HostFacts, { helperController, members }: ClusterF
 
 function requireAddress({ host }: NodeInputs, result: ReturnType<typeof selectPeerAddress>): string {
     if (result.ok) return result.address;
-    throw new RefusedError({ stage: PROBE_STAGE, host, what: result.reason, advice: "Correct `privateAddress`." });
+    throw new RefusedError({
+        stage: PROBE_STAGE,
+        source: "probe",
+        host,
+        what: result.reason,
+        advice: "Correct `privateAddress`.",
+    });
 }

@@ -2,7 +2,7 @@ import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { type MkeError, reasonOf, recover, RefusedError } from "../../basics/errors";
 import { repairAdviceOf } from "../../cluster/no-helper";
-import { K0sUnresponsive } from "../../cluster/unusable-helper";
+import { isUnusable } from "../../cluster/unusable-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
@@ -34,7 +34,7 @@ export async function recoverLoneController<T>(
     if (repairAdviceOf(error.cause) !== undefined) throw error;
     const target = openTarget(node);
     const host = await probeTarget(target, node);
-    const plan = planLoneStart(host, storedController, error.cause instanceof K0sUnresponsive);
+    const plan = planLoneStart(host, storedController, isUnusable(error.cause, "k0s-unresponsive"));
     if (isRefusal(plan)) {
         const refusal = new RefusedError({
             ...error.details,

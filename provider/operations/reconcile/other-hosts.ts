@@ -26,7 +26,13 @@ export async function openOtherHost(
     if (isExpectedNode(hostFacts, { machineId: state.machineId, ...expected }))
         return hostContextOf(target, inputs, hostFacts);
     const what = `the host is no longer ${nodeKindOf(inputs.role)} ${state.nodeName ?? inputs.host} of this stack`;
-    throw new RefusedError({ stage: PROBE_STAGE, host: inputs.host, what, advice: "Run `pulumi up --refresh`." });
+    throw new RefusedError({
+        stage: PROBE_STAGE,
+        source: "probe",
+        host: inputs.host,
+        what,
+        advice: "Run `pulumi up --refresh`.",
+    });
 }
 
 /**

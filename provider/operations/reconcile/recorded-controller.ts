@@ -69,5 +69,5 @@ export function needsHostKey({ program }: Run, inputs: NodeInputs): boolean {
 }
 
 function refusal({ host }: RecordedNode, what: string): RefusedError {
-    return new RefusedError({ stage: PROBE_STAGE, host, what });
+    return new RefusedError({ stage: PROBE_STAGE, source: "probe", host, what });
 }

@@ -128,7 +128,13 @@ export class OwnHelperError extends RefusedError {
         readonly helper: string,
     ) {
         const advice = "Name another controller of the cluster in `cluster.controllers`.";
-        super({ stage: PROBE_STAGE, host, what: `${helper} in cluster.controllers is this same machine`, advice });
+        super({
+            stage: PROBE_STAGE,
+            source: "probe",
+            host,
+            what: `${helper} in cluster.controllers is this same machine`,
+            advice,
+        });
     }
 }
 

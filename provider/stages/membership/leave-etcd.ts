@@ -2,7 +2,7 @@ import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
 import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/etcd/etcd-verdict";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ForwardingForbiddenError, RefusedError, MAY_PASS, reasonOf, recover } from "../../basics/errors";
+import { findCause, RefusedError, MAY_PASS, reasonOf, recover } from "../../basics/errors";
 import { formatMessage } from "../../basics/message";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
@@ -89,7 +89,7 @@ export async function requireForwardingOnLeader(
         await etcd.status().finally(() => etcd.close());
     } catch (error) {
         // Any other failure may pass before the member leaves.
-        const forwardingError = ForwardingForbiddenError.findIn(error);
+        const forwardingError = findCause(error, ({ kind }) => kind === "no-forwarding");
         if (forwardingError !== undefined) throw forwardingError;
     }
 }

@@ -12,7 +12,7 @@ import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { createHostPool } from "../../../provider/adapters/ssh/pool";
 import { networkFailureOf, RELAY_NAME } from "../../../provider/adapters/ssh/relay-command";
 import { Deadline, type PollResult, waitFor } from "../../../provider/basics/deadline";
-import { ForwardingForbiddenError, isFailure, TunnelError } from "../../../provider/basics/errors";
+import { comesFrom, isFailure } from "../../../provider/basics/errors";
 import type { BorrowingConnection } from "../../../provider/model/options/borrowed-access";
 import { skipWithout } from "../../world/support/prerequisites";
 import { freePort, listenOnLoopback } from "../../world/support/server-process";
@@ -99,7 +99,7 @@ for (const [clientName, client] of Object.entries(CLIENTS))
             const port = await listen();
             await assert.rejects(
                 pool.openHost(HOST, sshd.connection(client)).connect(HOST, port, soon()),
-                (error) => error instanceof ForwardingForbiddenError && error.message.includes('tunnel: "command"'),
+                (error) => isFailure(error, "no-forwarding") && error.message.includes('tunnel: "command"'),
             );
             await assertEchoes(await open().connect("localhost", port, soon()), 3_000_000);
         });
@@ -126,7 +126,9 @@ for (const [clientName, client] of Object.entries(CLIENTS))
             const host = open({ user: addUser("/bin/sh"), port: proxy.port });
             const [port, blackHole] = [await listen(() => undefined), await listenAsBlackHole()];
             const stream = await host.connect(HOST, port, soon());
-            const probe = assert.rejects(host.probePort(HOST, blackHole, soon()), TunnelError);
+            const probe = assert.rejects(host.probePort(HOST, blackHole, soon()), (error) =>
+                comesFrom(error, "tunnel"),
+            );
             await waitUntil(() => listRelayProcesses().some((line) => line.endsWith(` ${blackHole}`)));
             const failure = once(stream.resume(), "error");
             proxy.dropConnections();
@@ -182,7 +184,9 @@ for (const [clientName, client] of Object.entries(CLIENTS))
             const port = await listen();
             await host.hostKeyFingerprint(soon());
             assert.equal(await host.probePort(HOST, port, Deadline.after(1500)), "open");
-            await assert.rejects(servesTls(host, { host: HOST, port }, Deadline.after(500)), TunnelError);
+            await assert.rejects(servesTls(host, { host: HOST, port }, Deadline.after(500)), (error) =>
+                comesFrom(error, "tunnel"),
+            );
             await waitUntilRelaysEnd();
         });
 

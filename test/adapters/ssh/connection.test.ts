@@ -8,9 +8,9 @@ import { type SshEndpoint, SshPool } from "../../../provider/adapters/ssh/endpoi
 import { Deadline } from "../../../provider/basics/deadline";
 import {
     ConnectionError,
-    HostKeyError,
     InputError,
     isFailure,
+    type MkeError,
     OtherMachineError,
     TimeoutError,
 } from "../../../provider/basics/errors";
@@ -72,7 +72,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
         try {
             for (const hostKey of [other.hostKey("ed25519"), other.hostKeyFingerprint("rsa")]) {
                 await assert.rejects(fingerprint({ hostKey, dialErrorLimit: -1 }), (error: Error) => {
-                    assert.ok(error instanceof HostKeyError);
+                    assert.ok(isFailure(error, "host-key"));
                     assert.equal(error.kind, "host-key");
                     assert.match(error.message, /host key mismatch/);
                     return true;
@@ -88,7 +88,7 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection(), other.hostKeyFingerprint("ed25519"));
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
-                assert.ok(error instanceof HostKeyError);
+                assert.ok(isFailure(error, "host-key"));
                 assert.match(error.message, /the pinned key is .*SHA256:\S+,\s+the host presented ssh-ed25519 SHA256:/);
                 return true;
             });
@@ -226,9 +226,9 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
                     sshd.hostKeyFingerprint("ed25519"),
                 );
                 const wrong = { proxy, hostKey: bastion.hostKey("ed25519") };
-                await assert.rejects(fingerprint(wrong), HostKeyError);
+                await assert.rejects(fingerprint(wrong), { kind: "host-key" });
                 const wrongProxy = { ...proxy, hostKey: sshd.hostKey("ed25519") };
-                await assert.rejects(fingerprint({ proxy: wrongProxy }), HostKeyError);
+                await assert.rejects(fingerprint({ proxy: wrongProxy }), { kind: "host-key" });
             } finally {
                 bastion.stop();
             }
@@ -254,8 +254,8 @@ describeWithBothClients("SSH connections to a real sshd", (client) => {
             const link = await FaultyProxy.to(sshd.port);
             const endpoints = order.map((known) => pool.endpoint(HOST, sshd.connection({ port: link.port }), known));
             const found = await Promise.allSettled(endpoints.map((one) => one.hostKeyFingerprint(soon())));
-            const told = found.map((one) => (one.status === "fulfilled" ? one.value : (one.reason as Error).name));
-            assert.deepEqual(told, [order[0] === wrong ? "HostKeyError" : right, right]);
+            const told = found.map((one) => (one.status === "fulfilled" ? one.value : (one.reason as MkeError).kind));
+            assert.deepEqual(told, [order[0] === wrong ? "host-key" : right, right]);
             assert.equal(link.openConnections, 1, order.join());
             for (const endpoint of endpoints) endpoint.close();
             link.close();

@@ -61,7 +61,7 @@ describeWithBothClients("a key that sshd does not accept yet @long", (client) =>
     it("is retried for an operation that shares the attempt of one with less time", async () => {
         const brief = logIn(Deadline.afterSeconds(5));
         const patient = logIn(soon());
-        await assert.rejects(brief, { name: /ConnectionError|LateKeyError/ });
+        await assert.rejects(brief, { name: "ConnectionError" });
         installKey();
         assert.equal(await patient, "root");
     });

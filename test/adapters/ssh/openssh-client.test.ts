@@ -199,7 +199,7 @@ describe("connection.openSsh.client with a real sshd", () => {
             certifyHost(EXPIRED);
             const { logins } = sshd;
             const message = /the pinned key is SHA256:A+,\s+the host presented ecdsa\S+ \S+, ssh-ed25519 \S+, ssh-rsa /;
-            await assert.rejects(logIn(STRICT, {}, OTHER_FINGERPRINT), { name: "HostKeyError", message });
+            await assert.rejects(logIn(STRICT, {}, OTHER_FINGERPRINT), { kind: "host-key", message });
             assert.equal(sshd.logins, logins);
         });
 
@@ -218,7 +218,7 @@ describe("connection.openSsh.client with a real sshd", () => {
 
     describe("the known hosts", () => {
         const entry = (name: string): string => `[127.0.0.1]:${sshd.port} ${publicKey(name)}`;
-        const MISMATCH = { name: "HostKeyError" };
+        const MISMATCH = { kind: "host-key" };
 
         it("confirm a key that differs from the pin, which gets no login otherwise", async () => {
             const logInPinned = () => logIn(["StrictHostKeyChecking no"], {}, OTHER_FINGERPRINT);
@@ -371,7 +371,7 @@ describe("connection.openSsh.client with a real sshd", () => {
             options: { HostKeyAlias: text },
         };
         await logIn([], { openSsh, agentSocketPath: `${text} %z` });
-        await assert.rejects(logIn([], {}, `any none ${text}`), { name: "HostKeyError" });
+        await assert.rejects(logIn([], {}, `any none ${text}`), { kind: "host-key" });
         mkdirSync(config.path("a %b"));
         await withEnvironment({ TMPDIR: config.path("a %b") }, () => logIn([]));
         assert.equal(existsSync(config.path("ran")), false);

@@ -182,7 +182,7 @@ describe("connection.openSsh with a real sshd", () => {
     });
 
     describe("known_hosts", () => {
-        const mismatch = { name: "HostKeyError", message: /does not match the entry for .* in .*known hosts/ };
+        const mismatch = { kind: "host-key", message: /does not match the entry for .* in .*known hosts/ };
 
         it("selects the key of a hashed entry", async () => {
             execFileSync("ssh-keygen", ["-H", "-f", record(sshd.hostKey("rsa"))], { stdio: "ignore" });
@@ -204,7 +204,7 @@ describe("connection.openSsh with a real sshd", () => {
 
         it("confirms a key that differs from the one pinned in state, which gets no login otherwise", async () => {
             const logInPinned = () => logIn(["StrictHostKeyChecking no"], {}, `SHA256:${"a".repeat(43)}`);
-            const refusal = { name: "HostKeyError", message: /the pinned key is/ };
+            const refusal = { kind: "host-key", message: /the pinned key is/ };
             const { logins } = sshd;
             await assert.rejects(logInPinned(), refusal);
             record(otherKey());
@@ -216,7 +216,7 @@ describe("connection.openSsh with a real sshd", () => {
 
         it("rejects a revoked key", async () => {
             record(sshd.hostKey("ed25519"), "@revoked ");
-            await assert.rejects(logIn([]), { name: "HostKeyError", message: /is revoked/ });
+            await assert.rejects(logIn([]), { kind: "host-key", message: /is revoked/ });
         });
 
         it("must have the key if checking is strict or a certificate is expected", async () => {

@@ -224,7 +224,7 @@ describe("a node that was lost behind our back", function () {
             const before = writes();
             world.sim.getHost("c2").powerOff();
             // Without quorum nothing proves that the old node is dead, so the new host key is not accepted.
-            await assert.rejects(world.update("c3", made.id, outs), { name: "HostKeyError" });
+            await assert.rejects(world.update("c3", made.id, outs), { kind: "host-key" });
             assert.deepEqual(writes(), before);
             assert.equal(world.sim.members().length, 3);
         });

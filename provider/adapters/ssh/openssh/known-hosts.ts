@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import type { Deadline } from "../../../basics/deadline";
-import { adviceText, ConnectionError, HostKeyError } from "../../../basics/errors";
+import { adviceText, ConnectionError } from "../../../basics/errors";
 import { fingerprintOf, type HostKey, KEY_TYPES } from "../host-key";
 import { expandHome, type HostConfig } from "./config";
 import { USE_CLIENT_ADVICE, WITHOUT_CERTIFICATE } from "../unused-certificate";
@@ -45,7 +45,8 @@ export class KnownHost {
     errorForKey({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);
         if (revoked !== undefined) {
-            return new HostKeyError({
+            return new ConnectionError({
+                kind: "host-key",
                 stage: "connecting",
                 host: this.config.alias,
                 what: `the host key ${type} ${fingerprint} is revoked in ${revoked.file}`,
@@ -61,9 +62,10 @@ export class KnownHost {
         return isAccepted ? undefined : this.mismatchError(`${type} ${fingerprint}`);
     }
 
-    mismatchError(presented: string): HostKeyError {
+    mismatchError(presented: string): ConnectionError {
         const files = [...new Set(this.keys.map(({ file }) => file))].join(", ");
-        return new HostKeyError({
+        return new ConnectionError({
+            kind: "host-key",
             stage: "connecting",
             host: this.config.alias,
             what: `the host key does not match the entry for ${this.name} in ${files}: the host presented ${presented}`,
@@ -81,7 +83,7 @@ export class KnownHost {
         return markers.includes(undefined) && !markers.includes("@revoked");
     }
 
-    /** Not a HostKeyError: a missing entry is no evidence of a different machine. */
+    /** Not `host-key`: a missing entry is no evidence of a different machine. */
     private errorForUnknownHost(): ConnectionError | undefined {
         const { alias, strictHostKeyChecking: strict } = this.config;
         const hasAuthority = this.entries.some(({ marker }) => marker === "@cert-authority");

@@ -1,5 +1,5 @@
 /** Explains why `ssh` exited before it had logged in, with the same classes of error as the built-in client. */
-import { adviceText, HostKeyError, InputError, type MkeError } from "../../../../basics/errors";
+import { adviceText, ConnectionError, InputError, isFailure, type MkeError } from "../../../../basics/errors";
 import { algorithmsFor, type HostKey } from "../../host-key";
 import type { LoginRequest } from "../../login";
 import { summarizeStderr } from "../tool";
@@ -79,10 +79,11 @@ function untrustedKeyError(
     evidence: string | undefined,
 ): MkeError {
     const knownHostsError = presentedKey && knownHost?.errorForKey(presentedKey);
-    if (knownHostsError instanceof HostKeyError) return knownHostsError;
+    if (isFailure(knownHostsError, "host-key")) return knownHostsError;
     const key = presentedKey === undefined ? "" : ` ${presentedKey.type} ${presentedKey.fingerprint}`;
     if (KEY_CONTRADICTED.test(stderr)) {
-        return new HostKeyError({
+        return new ConnectionError({
+            kind: "host-key",
             stage: "connecting",
             host: config.alias,
             what: `\`ssh\` reports that the host key${key} has changed or is revoked`,
@@ -90,7 +91,7 @@ function untrustedKeyError(
             advice: "If the machine has a new key, update the known hosts. Otherwise, stop: this may be a man-in-the-middle attack.",
         });
     }
-    // Not a HostKeyError: a missing entry or an expired certificate is no evidence of a different machine.
+    // Not `host-key`: a missing entry or an expired certificate is no evidence of a different machine.
     return diagnoser.connectionError(`known_hosts has neither the host key${key} nor an authority that certifies it`, {
         evidence,
         advice: "Renew the host's certificate, add its key or its authority to known_hosts, or set `connection.hostKey`.",
