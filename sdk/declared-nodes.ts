@@ -1,5 +1,6 @@
 /** The nodes that the program has declared so far. They tell which controllers a function's `cluster` refers to. */
 import type * as pulumi from "@pulumi/pulumi";
+import { reportedElsewhere } from "../provider/basics/best-effort";
 import { listedHostsOf } from "../provider/inputs/controllers";
 import { haveCommonAddress } from "../provider/model/addresses";
 import type { NodeKind } from "../provider/model/inputs";
@@ -58,7 +59,7 @@ export function declareNode(node: DeclaredNode): void {
         node.hostKey ??= asNonEmptyString(await internalsOf(node.resource.hostKey).promise());
     };
     // The node's own registration reports a failed output.
-    Promise.all([watch(), watchSources(), node.kind === "controller" && watchHostKey()]).catch(() => undefined);
+    void reportedElsewhere(Promise.all([watch(), watchSources(), node.kind === "controller" && watchHostKey()]));
 }
 
 /** The inputs through which a node can follow its machine. */

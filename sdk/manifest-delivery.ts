@@ -10,6 +10,7 @@
  * resource has no dependencies, so the failure does not make Pulumi skip it.
  */
 import type * as pulumi from "@pulumi/pulumi";
+import { reportedElsewhere } from "../provider/basics/best-effort";
 import { sha256Hex } from "../provider/basics/hash";
 import type { IntentInputs } from "./intent-inputs";
 import { sdk } from "./program-sdk";
@@ -47,7 +48,7 @@ export class ManifestDelivery {
                 this.registerManifestResource();
         };
         // Ignore the error: a failed registration is already reported for the node itself.
-        awaitRegistration().catch(() => undefined);
+        void reportedElsewhere(awaitRegistration());
     }
 
     private registerManifestResource(): void {

@@ -6,6 +6,7 @@
  * the component's parent, are "remote": the plugin knows only their URNs.
  */
 import type * as pulumi from "@pulumi/pulumi";
+import { reportedElsewhere } from "../provider/basics/best-effort";
 import { formatMessage } from "../provider/basics/message";
 import { sdk, loadSdkModule } from "./program-sdk";
 
@@ -186,7 +187,9 @@ export async function hasProgramFailed(): Promise<boolean> {
     const hasLoggedError = new Promise(setImmediate).then(() => sdk.log.hasErrors());
     if (stack === undefined) return hasLoggedError;
     const outputs = internalsOf(stack.outputs).promise();
-    return Promise.race([hasLoggedError, outputs.then(() => hasLoggedError)]).catch(() => true);
+    return reportedElsewhere(Promise.race([hasLoggedError, outputs.then(() => hasLoggedError)])).then(
+        (hasFailed) => hasFailed ?? true,
+    );
 }
 
 /** Shows `watch` each resource declared from now on. A stack transformation would miss the children of older components. */

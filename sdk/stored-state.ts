@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { reportedElsewhere } from "../provider/basics/best-effort";
 import { messageOf } from "../provider/basics/errors";
 import { formatMessage } from "../provider/basics/message";
 import { stackOfOwner } from "../provider/model/program/owner";
@@ -33,8 +34,10 @@ export const readStoredState = oncePerRun(() =>
 /** The state as it is now. A read can fail while the engine writes a checkpoint, so it is repeated. */
 export async function requestStoredState(): Promise<readonly StoredResource[]> {
     for (const pause of RETRY_PAUSES_MS) {
-        const resources = await requestOnce().catch(() => sleep(pause, undefined));
+        // The last attempt reports an error that lasts.
+        const resources = await reportedElsewhere(requestOnce());
         if (resources !== undefined) return resources;
+        await sleep(pause, undefined);
     }
     return requestOnce();
 }

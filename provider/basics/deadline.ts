@@ -207,8 +207,7 @@ export async function awaitWithDeadline<T>(
 ): Promise<T> {
     const { promise: expiry, reject } = Promise.withResolvers<never>();
     using _timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
-    // Avoid an unhandled rejection if the promise fails after the timeout.
-    promise.catch(() => undefined);
+    // The race also handles a rejection that comes after the timeout.
     return await Promise.race([promise, expiry]);
 }
 

@@ -1,3 +1,4 @@
+import { reportedElsewhere } from "./best-effort";
 import { awaitWithDeadline, Deadline } from "./deadline";
 
 /** Lets the first of several actions run alone, so that it ends early. The others then run together. */
@@ -10,7 +11,7 @@ export class HeadStart {
     async run<T>(action: () => Promise<T>): Promise<T> {
         if (this.end !== undefined) return this.end.then(action);
         const result = action();
-        this.end = awaitWithDeadline(Deadline.after(this.limit), result, () => new Error()).catch(() => undefined);
+        this.end = reportedElsewhere(awaitWithDeadline(Deadline.after(this.limit), result, () => new Error()));
         return result;
     }
 }

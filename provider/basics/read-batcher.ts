@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { reportedElsewhere } from "./best-effort";
 import { awaitWithDeadline, Deadline } from "./deadline";
 import { awaitStaggered } from "./await-staggered";
 
@@ -44,11 +45,9 @@ export class ReadBatcher<Query, Result> {
         this.nextBatch = undefined;
         const startedAt = performance.now();
         const result = this.readBatch(queries);
-        const settledOrTimedOut = awaitWithDeadline(
-            Deadline.after(this.maxWait),
-            result,
-            () => new Error("late"),
-        ).catch(() => undefined);
+        const settledOrTimedOut = reportedElsewhere(
+            awaitWithDeadline(Deadline.after(this.maxWait), result, () => new Error("late")),
+        );
         this.nextMayStart = settledOrTimedOut.then(() =>
             queries.length > 1 ? sleep(Math.min(performance.now() - startedAt, MAX_DELAY)) : undefined,
         );

@@ -8,7 +8,7 @@ import { etcdQuotaOf } from "../model/settings/etcd-quota";
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../model/addresses";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
-import { ApiError, TimeoutError } from "../basics/errors";
+import { ApiError, isFailure, recover, TimeoutError } from "../basics/errors";
 import { ReadBatcher } from "../basics/read-batcher";
 import { retrying } from "../basics/retry";
 import { withoutWaiting } from "../basics/retry-scope";
@@ -222,7 +222,10 @@ export async function readFailingApiChecks(
     const requests = apiAddresses(member.peerHosts, controlNodes).map((address) =>
         connection.kubeAt(address, HEALTH_PROBE_TIMEOUT).failingReadyChecks(),
     );
-    return Promise.any(requests).catch(() => []);
+    return Promise.any(requests).catch(({ errors }: AggregateError) => {
+        for (const error of errors) if (!isFailure(error)) throw error;
+        return [];
+    });
 }
 
 /** Uses the first address that responds. If none does, the member is unhealthy. */
@@ -242,11 +245,11 @@ async function probeMember(
  * The readiness check comes first: if etcd is hung, that check fails, whereas the other requests would get no response.
  */
 async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promise<MemberProbe> {
-    const ready = await kube.isReady("/readyz/etcd").catch(() => undefined);
+    const ready = await recover(kube.isReady("/readyz/etcd"), "any", () => undefined);
     if (ready === undefined) return "unresponsive";
     if (!ready) return "not ready";
-    const clusterId = await kube.clusterId().catch(() => undefined);
-    return { clusterId, leases: await readLeases(kube, leases).catch(() => []) };
+    const clusterId = await recover(kube.clusterId(), "any", () => undefined);
+    return { clusterId, leases: await recover(readLeases(kube, leases), "any", () => []) };
 }
 
 /** Reads the given Leases from this API server. */

@@ -10,6 +10,8 @@
  * The "effective configuration" is the configuration that the running k0s uses: k0s.yaml with all defaults applied.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { recover } from "../basics/errors";
+import { reportedElsewhere } from "../basics/best-effort";
 import {
     type EtcdCredentials,
     type EtcdOptions,
@@ -130,7 +132,7 @@ async function readControllerFiles(
     const defaultPathConfig = readYaml(host, CONFIG_PATH, deadline);
     // Prevent unhandled rejections. `pendingEtcdCredentials` is never awaited if the storage type is unsupported, and
     // `defaultPathConfig` is never awaited if k0s uses a different configuration file.
-    for (const promise of [pendingEtcdCredentials, defaultPathConfig]) promise.catch(() => undefined);
+    for (const promise of [pendingEtcdCredentials, defaultPathConfig]) void reportedElsewhere(promise);
     const [credentials, runtimeConfig] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
         readYaml(host, RUNTIME_CONFIG, deadline) as Promise<RuntimeConfig | undefined>,
@@ -282,7 +284,7 @@ export async function readControllerIdentity({
     // Listing the members is a linearizable read, so success also proves quorum. A learner cannot serve that read. The
     // status is therefore awaited first, so that a learner is reported as a learner.
     const pendingMembers = etcd.members();
-    pendingMembers.catch(() => undefined);
+    void reportedElsewhere(pendingMembers);
     const pendingStatus = requireVoterStatus(etcd);
     const pendingClusterId = kube.clusterId().catch(async (error: unknown) => {
         await Promise.race([pendingStatus, sleep(ETCD_ERROR_WAIT, undefined, { ref: false })]);
@@ -299,7 +301,7 @@ async function requireVoterStatus(etcd: Etcd): ReturnType<Etcd["status"]> {
     const status = await etcd.status();
     if (status.learner) throw new UnusableHelper("its etcd member is still a learner");
     if (status.leaderId !== undefined) return status;
-    const { members } = await etcd.members({ linearizable: false }).catch(() => ({ members: [] }));
+    const { members } = await recover(etcd.members({ linearizable: false }), "any", () => ({ members: [] }));
     const voters = members.filter(({ learner }) => !learner);
     throw new NoLeader(voters.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)));
 }

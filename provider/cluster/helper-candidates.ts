@@ -8,6 +8,7 @@
  *   host need not be probed again.
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
+import { reportedElsewhere } from "../basics/best-effort";
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
 import { isFailure, UNREACHABLE } from "../basics/errors";
 import type { Log } from "../basics/log";
@@ -152,7 +153,7 @@ async function inspectAll(
     const usableOrRejected = inspections.map(async (inspection) =>
         "connection" in (await inspection) ? inspection : Promise.reject(new Error("unusable")),
     );
-    await Promise.any(usableOrRejected).catch(() => undefined);
+    await reportedElsewhere(Promise.any(usableOrRejected));
     const cutoff = deadline.within(request.otherCandidatesTimeout ?? OTHER_CANDIDATES_TIMEOUT);
     const { unresponsiveHosts } = request;
     const waits = inspections.map((inspection, index) => {

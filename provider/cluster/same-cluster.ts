@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { haveCommonAddress } from "../model/addresses";
-import { adviceText, nothingChangedNote, RefusedError } from "../basics/errors";
+import { adviceText, nothingChangedNote, recover, RefusedError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
@@ -36,7 +36,7 @@ export async function requireSameCluster(
 ): Promise<ClusterConnection | undefined> {
     if (await isSameCluster(connections)) return keepFirstCloseRest(connections, connections);
     const identities = await Promise.all(connections.map(readIdentity));
-    const ignoredAddresses = await targetAddresses().catch(() => []);
+    const ignoredAddresses = await recover(targetAddresses(), "any", () => []);
     const otherIdentities = identities.filter(({ addresses }) => !haveCommonAddress(addresses, ignoredAddresses));
     const otherConnections = otherIdentities.map(({ connection }) => connection);
     if (await isSameCluster(otherConnections)) return keepFirstCloseRest(otherConnections, connections);

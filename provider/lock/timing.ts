@@ -35,7 +35,9 @@ const systemClock: LockClock = {
     monotonic: () => performance.now(),
     wall: () => Date.now(),
     sleep: async (milliseconds, signal) => {
-        await sleepFor(milliseconds, undefined, { ref: true, ...(signal && { signal }) }).catch(() => undefined);
+        await sleepFor(milliseconds, undefined, { ref: true, ...(signal && { signal }) }).catch((error: unknown) => {
+            if (signal?.aborted !== true) throw error;
+        });
     },
 };
 

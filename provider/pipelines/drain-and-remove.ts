@@ -7,7 +7,7 @@
  * A failure or Ctrl-C before ║ returns the node to service: the Node is uncordoned, and the user's `hooks.afterStart`
  * commands undo those two hooks.
  */
-import { bestEffort } from "../basics/best-effort";
+import { bestEffort, reportedElsewhere } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
@@ -87,7 +87,7 @@ async function runDrainAndRemoval(operation: Operation, removal: Removal, sequen
         if (removal.node) await checkLossesAfterHook(operation, removal.node);
         // The balancer's delay passes during the drain. A failure of the hook is thrown after the drain.
         if (hostToStop && hasHook(hostToStop, "leaveBalancer")) withdrawal = leaveBalancer(operation, hostToStop);
-        withdrawal?.catch(() => undefined);
+        if (withdrawal !== undefined) void reportedElsewhere(withdrawal);
         const record = new StepResult<DrainRecord | undefined>(undefined);
         const purpose = isProtected ? "handover" : "unprotected";
         if (drainSlot) await runSteps(operation, evictionSteps(operation, { drainSlot, watch }, purpose, record));
@@ -120,7 +120,7 @@ async function runDrainAndRemoval(operation: Operation, removal: Removal, sequen
         await slots.releaseAll();
     } catch (error) {
         await slots.releaseAll({ error });
-        const hookEnd = withdrawal?.catch(() => undefined);
+        const hookEnd = withdrawal && reportedElsewhere(withdrawal);
         if (withdrawal !== undefined && phase === "draining") phase = "stopping";
         const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error, hookEnd);
         await hookEnd;

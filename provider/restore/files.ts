@@ -3,6 +3,7 @@
  * input. The API server's EncryptionConfiguration needs special care, because its keys decrypt the restored data.
  */
 import { posix } from "node:path";
+import { bestEffort } from "../basics/best-effort";
 import type { Archive } from "../adapters/backup/archive";
 import { toBuffer } from "../adapters/backup/bytes";
 import type { TarEntry } from "../adapters/backup/tar";
@@ -57,7 +58,7 @@ export async function selectRestoredFiles(
 
     const inputEncryptionFile = files[encryptionPath];
     // Ignore a read error here: `refuseInvalidLocalSources` reports it later.
-    const inputText = inputEncryptionFile && (await readHostFileText(inputEncryptionFile).catch(() => undefined));
+    const inputText = inputEncryptionFile && (await bestEffort(readHostFileText(inputEncryptionFile)));
     const backupText = backupEncryptionFile && toBuffer(backupEncryptionFile.content).toString();
     const keys = {
         path: encryptionPath,

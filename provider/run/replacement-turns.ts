@@ -171,7 +171,8 @@ export class ReplacementTurns {
 
     /** Waits for the join, and stops the group's queue if the join fails. Never rejects. */
     private async trackJoin(node: ReplacedResource, join: Promise<unknown>): Promise<void> {
-        await join.catch(() => this.unjoinedHosts.set(groupKeyOf(node), node.host));
+        const [{ status }] = await Promise.allSettled([join]);
+        if (status === "rejected") this.unjoinedHosts.set(groupKeyOf(node), node.host);
     }
 }
 

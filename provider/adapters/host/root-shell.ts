@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { PassThrough, Transform, type Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { reportedElsewhere } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, isDropped, MkeError, TimeoutError } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
@@ -123,7 +124,7 @@ export class RootShell {
             throw new CommandError({ stage, host: this.host, what: "failed", exitCode: status.code, evidence });
         });
         // The script may fail before the caller awaits it.
-        success.catch(() => undefined);
+        void reportedElsewhere(success);
         // A channel closes only once all of its output has been read.
         return { channel, success, close: () => channel.unpipe().resume().close() };
     }
@@ -144,7 +145,7 @@ export class RootShell {
         });
         task.abort.promise.catch((error: unknown) => content.destroy(error as Error));
         // The failure reaches the reader through `content`.
-        pipeline(task.channel, counter, content).catch(() => undefined);
+        void reportedElsewhere(pipeline(task.channel, counter, content));
         task.channel.end();
         return content;
     }
@@ -289,7 +290,6 @@ export class RootShell {
     }
 
     private async awaitUnlessAborted<T>(task: RunningTask, promise: Promise<T>): Promise<T> {
-        promise.catch(() => undefined);
         try {
             return await Promise.race([promise, task.abort.promise]);
         } catch (error) {

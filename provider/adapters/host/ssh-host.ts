@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { InputError, isDropped, messageOf } from "../../basics/errors";
+import { InputError, isDropped, messageOf, recover } from "../../basics/errors";
 import { retrying } from "../../basics/retry";
 import type { HostMarker } from "../../model/host";
 import { HostVolumes } from "./host-volumes";
@@ -171,7 +171,7 @@ class SshHost extends UnboundSshHost implements Host {
             return sizeAndMtime.toString().trim();
         } catch (error) {
             // If the connection is broken, the next upload removes the temporary file instead.
-            await this.removeFiles([temporaryPath], deadline).catch(() => undefined);
+            await recover(this.removeFiles([temporaryPath], deadline), "any", () => undefined);
             throw error;
         }
     }

@@ -1,6 +1,6 @@
 import { randomUUID, webcrypto } from "node:crypto";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { ApiError } from "../../basics/errors";
+import { ApiError, recover } from "../../basics/errors";
 import type { KubeRequester } from "./requester";
 import type { CertificateSubject, ClientCertificate, KubeCertificates } from "./index";
 
@@ -36,7 +36,7 @@ export class CertificateClient implements KubeCertificates {
             const removal = this.requester.remove(({ certificates }) =>
                 certificates.deleteCertificateSigningRequest({ name }),
             );
-            await removal.catch(() => undefined);
+            await recover(removal, "any", () => undefined);
         }
     }
 

@@ -8,6 +8,8 @@
  *
  * `ListWatch` of @kubernetes/client-node is not used: it opens its own connections, and cannot wait for a version.
  */
+import { recover } from "../../basics/errors";
+import { reportedElsewhere } from "../../basics/best-effort";
 import { ReadBatcher } from "../../basics/read-batcher";
 import { GONE } from "./errors";
 import { PAGE_SIZE } from "./index";
@@ -59,7 +61,7 @@ export class Collection<T> {
     async read(): Promise<readonly T[]> {
         if (this.firstList === undefined) return (this.firstList = this.list());
         // Only the first list shows whether the collection is large. Its failure is reported to its own caller.
-        await this.firstList.catch(() => undefined);
+        await reportedElsewhere(this.firstList);
         return this.view === undefined ? this.list() : this.batcher.read(undefined);
     }
 
@@ -117,7 +119,7 @@ export class Collection<T> {
             return result !== "failed";
         };
         // The list that follows a failure reports the cause, if the API server is really unavailable.
-        await this.requester.readLines(`${this.path}?${query}`, onEvent).catch(() => undefined);
+        await recover(this.requester.readLines(`${this.path}?${query}`, onEvent), "any", () => undefined);
         return result;
     }
 }

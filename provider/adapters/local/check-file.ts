@@ -1,6 +1,7 @@
 import { createReadStream } from "node:fs";
 import { access, constants, readFile, stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
+import { LocalFileError, messageOf } from "../../basics/errors";
 import type { HostFile } from "../../model/inputs";
 
 export async function requireReadable(path: string): Promise<void> {
@@ -12,7 +13,10 @@ export async function requireReadable(path: string): Promise<void> {
  * The text of a file to be uploaded to a host: its inline `content`, or the local file `source`. For small files only.
  */
 export async function readHostFileText({ content = "", source }: HostFile): Promise<string> {
-    return source === undefined ? content : readFile(source, "utf8");
+    if (source === undefined) return content;
+    return readFile(source, "utf8").catch((cause: unknown) => {
+        throw new LocalFileError({ stage: `reading ${source}`, what: messageOf(cause), cause });
+    });
 }
 
 /** GOARCH by the `e_machine` field of an ELF header. */

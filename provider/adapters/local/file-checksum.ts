@@ -1,3 +1,4 @@
+import { cacheUnlessRejected } from "../../basics/best-effort";
 import { createHash } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import { resolve } from "node:path";
@@ -13,12 +14,7 @@ const checksumCache = new Map<string, Promise<string>>();
  */
 export function sha256OfFile(path: string): Promise<string> {
     const { size, mtimeMs } = statSync(path);
-    return checksumCache.getOrInsertComputed(`${resolve(path)} ${size} ${mtimeMs}`, (key) => {
-        const checksum = hashFile(path);
-        // Do not cache a failure.
-        checksum.catch(() => checksumCache.delete(key));
-        return checksum;
-    });
+    return cacheUnlessRejected(checksumCache, `${resolve(path)} ${size} ${mtimeMs}`, () => hashFile(path));
 }
 
 async function hashFile(path: string): Promise<string> {

@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { reportedElsewhere } from "../../basics/best-effort";
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
 import {
     adviceText,
@@ -41,7 +42,7 @@ export class Relay {
                 reject(code === undefined ? this.interruptedError() : this.unusableError(code)),
             );
         });
-        this.failure.catch(() => undefined);
+        void reportedElsewhere(this.failure);
     }
 
     /** Resolves when the host has begun to connect. */

@@ -1,4 +1,5 @@
 import type { Readable } from "node:stream";
+import { reportedElsewhere } from "../../basics/best-effort";
 import type { MkeError } from "../../basics/errors";
 import type { Channel } from "./transport";
 
@@ -35,7 +36,7 @@ export class AbortPromise {
 
     constructor() {
         // Avoid an unhandled rejection if nothing awaits the promise any more.
-        this.promise.catch(() => undefined);
+        void reportedElsewhere(this.promise);
     }
 }
 

@@ -1,4 +1,5 @@
 /** Reads, once per run and cluster, the joins that Pulumi never stored, and remembers what the run has done about them. */
+import { cacheUnlessRejected } from "../../basics/best-effort";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { readEnvList } from "../../basics/env-list";
@@ -118,11 +119,7 @@ export function readUnstoredJoins(
         const undeleted = running === undefined ? [] : listUndeleted(nodes).flatMap(({ token }) => token ?? []);
         return new UnstoredJoins(run, clusterId, nodes, joins ?? [], new Set(undeleted));
     };
-    return byCluster.getOrInsertComputed(clusterId, () => {
-        const joins = read();
-        joins.catch(() => byCluster.delete(clusterId));
-        return joins;
-    });
+    return cacheUnlessRejected(byCluster, clusterId, read);
 }
 
 /** Undefined if an update of `watchedOwner`'s stack is running. */

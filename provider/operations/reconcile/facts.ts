@@ -6,6 +6,7 @@
  * The host is probed over SSH. The cluster is read through the "helper", a running controller. The helper must be a
  * different machine from the node, unless the node is the only controller.
  */
+import { cacheUnlessRejected } from "../../basics/best-effort";
 import { apiAccessOf, externalHostOf, externalServerOf } from "../../adapters/k0s/api-address";
 import { listCertifiedNames, readFormerAddresses } from "../../adapters/k0s/former-addresses";
 import { openHost } from "../../adapters/ssh/pool";
@@ -131,10 +132,9 @@ async function withEffects(
     situation: Situation,
     snapshot: ClusterFacts,
 ): Promise<Situation> {
-    const effects = effectsBySnapshot.getOrInsertComputed(snapshot, () =>
+    const effects = cacheUnlessRejected(effectsBySnapshot, snapshot, () =>
         findEffects(recordsOf(cluster.kube, snapshot)),
     );
-    effects.catch(() => effectsBySnapshot.delete(snapshot));
     const node = { ...situation, role: inputs.role };
     return { ...situation, effects: (await effects).filter((effect) => isEffectOn(node, effect)) };
 }

@@ -3,7 +3,7 @@ import type { Etcd } from "../../adapters/etcd";
 import { connectEtcd, ETCD_SERVER } from "../../adapters/etcd/client";
 import type { HostView } from "../../adapters/host";
 import { Deadline } from "../../basics/deadline";
-import { isFailure, reasonOf } from "../../basics/errors";
+import { isFailure, reasonOf, recover } from "../../basics/errors";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
 import { isActiveOrActivating } from "../../decide/identity/scenario";
@@ -49,7 +49,7 @@ async function readEtcdIdentity(connect: () => Promise<Etcd>): Promise<TargetEtc
     try {
         using etcd = await connect();
         const { clusterId, learner } = await etcd.status();
-        const memberList = learner ? undefined : await etcd.members().catch(() => undefined);
+        const memberList = learner ? undefined : await recover(etcd.members(), "any", () => undefined);
         return { clusterId, memberIds: memberList?.members.map(({ id }) => id) };
     } catch (error) {
         return { queryFailure: reasonOf(error) };

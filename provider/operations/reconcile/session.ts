@@ -12,7 +12,7 @@ import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { InputError, type MkeError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
-import { bestEffort } from "../../basics/best-effort";
+import { bestEffort, reportedElsewhere } from "../../basics/best-effort";
 import { withProgressLog } from "../../basics/progress";
 import type { ExpectedClusterPins } from "../../cluster/same-cluster";
 import type { ClusterConnection } from "../../cluster/controller";
@@ -166,7 +166,7 @@ export async function openSession(
         ({ host }) => run.unresponsiveHosts.has(host) && !run.unresponsiveHosts.isLost(host),
     );
     if (isController && node.isNew && hasUnresponsiveCandidate)
-        probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
+        void reportedElsewhere(probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))));
     const request: HelperRequest = {
         expectedCluster,
         log: node.isRefresh === true ? withoutRepeatedLines(run, log) : log,
@@ -253,7 +253,7 @@ function createTargetProbes(node: ManagedNode, target: HostView, { probesEarly }
         ? failFastIfHostLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
         : undefined;
     // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
-    earlyProbe?.catch(() => undefined);
+    if (earlyProbe !== undefined) void reportedElsewhere(earlyProbe);
     let unusedEarlyProbe = earlyProbe;
     const probe = async (deadline: Deadline): Promise<HostFacts> => {
         const firstProbe = unusedEarlyProbe ?? target.probe(expectedPaths(node), deadline).then(recordProbe);

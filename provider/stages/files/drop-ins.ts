@@ -1,4 +1,5 @@
 /** Validates containerd drop-ins before they are written, and before k0s starts with them (safety.md 36). */
+import { recover } from "../../basics/errors";
 import type { Host } from "../../adapters/host";
 import { CONTAINERD_DROP_IN_DIR, summarizeDropIn } from "../../adapters/k0s/containerd-config";
 import { readHostFileText } from "../../adapters/local/check-file";
@@ -174,7 +175,7 @@ interface InvalidDropIn extends DropInProblem {
 
 /** Skips a `source` that cannot be read, which `checkFiles` reports. */
 function readDesiredText(files: NodeInputs["files"], path: string): Promise<string> {
-    return readHostFileText(files[path] as HostFile).catch(() => "");
+    return recover(readHostFileText(files[path] as HostFile), ["local-file"], () => "");
 }
 
 export function findDesiredDropInProblems(files: NodeInputs["files"], k0s: DropInReader): Promise<InvalidDropIn[]> {

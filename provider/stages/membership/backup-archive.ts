@@ -2,12 +2,13 @@ import { createHash, type Hash } from "node:crypto";
 import { posix } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { reportedElsewhere } from "../../basics/best-effort";
 import type { BackupArchive, BackupRequest } from "../../adapters/host";
 import { encryptWithPassphrase } from "../../adapters/local/age";
 import { LocalDirectory } from "../../adapters/local/local-directory";
 import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
-import { ConnectionError } from "../../basics/errors";
+import { ConnectionError, recover } from "../../basics/errors";
 import { formatCompactTime, formatMiB } from "../../basics/text";
 import type { SurvivorConnection } from "../../cluster/survivor";
 import type { StoredArchive } from "../../model/recovery/backups";
@@ -96,7 +97,7 @@ export async function backUpToDirectory(
         const verifiedStream = new ChecksumVerifier(archive, cluster.helperController.address);
         // Either stream may fail before reading starts, so prevent unhandled errors. The reader still sees the failure.
         verifiedStream.on("error", () => undefined);
-        pipeline(content, verifiedStream).catch(() => undefined);
+        void reportedElsewhere(pipeline(content, verifiedStream));
         const name = localArchiveName(trigger, nodeName, inputs.backup, new Date());
         const { passphrase } = inputs.backup;
         const path = await localDirectory.createFile(
@@ -106,7 +107,7 @@ export async function backUpToDirectory(
         return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
         // If the connection is broken, the next backup removes the file instead.
-        await cluster.helperController.removeFiles([archive.path], deadline).catch(() => undefined);
+        await recover(cluster.helperController.removeFiles([archive.path], deadline), "any", () => undefined);
     }
 }
 

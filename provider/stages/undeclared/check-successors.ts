@@ -1,5 +1,5 @@
 /** Before a node is replaced, names the settings that its successor lacks, and refuses if one is needed (safety.md 43). */
-import { bestEffort, checkOrWarn } from "../../basics/best-effort";
+import { bestEffort, checkOrWarn, reportedElsewhere } from "../../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { nothingChangedNote, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -251,8 +251,7 @@ async function readSupply(
         const had = known && listSettings({ role, node: plannedNode, ...known });
         if (had && findLacking(onHost, { declared: [], present: had }).length === onHost.length) return known;
         const reading = bestEffort(readHostSetup(host, cluster.config), (error) => warnOfHost(reasonOf(error)));
-        const shared = reading.catch(() => undefined);
-        peers.hostSetups.set(key, shared);
+        peers.hostSetups.set(key, reportedElsewhere(reading));
         return reading;
     };
     const setup = peer && onHost.length > 0 ? await recallOrRead(peer) : undefined;
