@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { firstLine } from "./text";
 import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { timesOutEarly } from "./early-timeout";
 import { requireEngine } from "./engine";
-import { type Advice, isFailure, MAY_PASS, messageOf, reasonOf, TimeoutError } from "./errors";
+import { type Advice, isFailure, MAY_PASS, messageOf, TimeoutError, withoutLocation } from "./errors";
 import { withoutWaiting } from "./retry-scope";
 
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
@@ -116,7 +117,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
             const shouldIgnoreFailure = deadline.expired && lastSeen.status !== undefined;
             if (!shouldIgnoreFailure) lastSeen = { ...lastSeen, failure: result.failed };
         }
-        deadline.reportStatus(describeLastSeen(lastSeen));
+        deadline.reportStatus(describeLastSeen(lastSeen, options));
         if (deadline.expired || (await timesOutEarly())) throw waitTimeoutError(options, lastSeen);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
@@ -164,9 +165,13 @@ interface LastSeen {
     readonly failure?: unknown;
 }
 
-function describeLastSeen({ status, failure }: LastSeen): string {
+function describeLastSeen(
+    { status, failure }: LastSeen,
+    { host, stage }: Pick<WaitOptions<unknown>, "host" | "stage">,
+): string {
     if (failure === undefined) return status ?? "";
-    return status === undefined ? messageOf(failure) : `${status}; then a check failed: ${reasonOf(failure)}`;
+    const message = withoutLocation(messageOf(failure), host, stage);
+    return status === undefined ? message : `${status}; then a check failed: ${firstLine(message)}`;
 }
 
 async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: unknown }> {
@@ -183,7 +188,7 @@ function waitTimeoutError<T>(options: WaitOptions<T>, lastSeen: LastSeen): Timeo
     const { status, failure } = lastSeen;
     // Without a status, `what` quotes the whole failure, including its advice.
     const quoted = status === undefined && isFailure(failure) ? failure.details.timeoutsToRaise : undefined;
-    const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen)}`;
+    const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen, options)}`;
     return new TimeoutError({
         stage,
         host,

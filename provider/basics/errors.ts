@@ -314,6 +314,14 @@ export function reasonOf(error: unknown): string {
     return firstLine(messageOf(error));
 }
 
+/** Shortens another error's message, to quote it in a text that already states this host, and perhaps this stage. */
+export function withoutLocation(message: string, host: string | undefined, stage?: string): string {
+    const [location = "", ...rest] = message.split(": ");
+    const suffix = ` on ${host ?? ""}`;
+    const quotedStage = location.endsWith(suffix) ? location.slice(0, -suffix.length) : location;
+    return (quotedStage === stage ? rest : [quotedStage, ...rest]).join(": ");
+}
+
 export function adviceText(advice: Advice): string {
     return flattenAdvice(advice)
         .map((sentence) => (typeof sentence === "string" ? sentence : sentence.effect))

@@ -19,6 +19,7 @@ import {
     reasonOf,
     RefusedError,
     UNREACHABLE,
+    withoutLocation,
 } from "../basics/errors";
 import { currentRetryContext } from "../basics/retry-scope";
 import type { HostFacts } from "../model/host";
@@ -44,7 +45,7 @@ export function loneControllerError(host: string, cause: unknown, facts?: HostFa
         {
             ...HELPER_SEARCH,
             host,
-            what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
+            what: `it is the only controller, and it cannot be queried: ${withoutLocation(reasonOf(cause), host, HELPER_SEARCH.stage)}`,
             advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
             topic: "lone-controller",
             isTransient:
@@ -110,7 +111,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         condition,
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
-        reason: reasonOf(error),
+        reason: withoutLocation(reasonOf(error), host),
         retryable: isFailure(error, MAY_PASS),
         hasNoCluster: showsNoCluster(error),
         isBlank: isUnusable(error, "not-installed"),

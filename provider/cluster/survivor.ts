@@ -3,7 +3,7 @@
  * applied, although its API server fails. Nothing else may use such a controller as a helper.
  */
 import type { Deadline } from "../basics/deadline";
-import { isFailure, isTransient, reasonOf, RefusedError } from "../basics/errors";
+import { isFailure, isTransient, reasonOf, RefusedError, withoutLocation } from "../basics/errors";
 import { formatMessage } from "../basics/message";
 import { withoutWaiting } from "../basics/retry-scope";
 import type { ControllerAddress } from "../model/inputs";
@@ -91,7 +91,7 @@ async function inspectHost(
         // One dropped connection must not hide the newest data.
         if (mayRepeat && isTransient(error) && !deadline.expired)
             return inspectHost(request, { host, connection }, deadline, false);
-        return { evidence: `${host}: ${reasonOf(error)}` };
+        return { evidence: `${host}: ${withoutLocation(reasonOf(error), host)}` };
     }
 }
 

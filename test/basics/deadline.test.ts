@@ -107,6 +107,15 @@ describe("waiting for a state", () => {
         });
     });
 
+    it("states its host and stage once, although the last error names them too", async () => {
+        const lastSeen = (stage: string, host: string): Promise<unknown> =>
+            wait(looks(new ConnectionError({ stage, host, what: "refused" })), 0).catch(reasonOf);
+        const summary = "waiting on 10.0.0.3: gave up waiting; last seen:";
+        assert.equal(await lastSeen("waiting", "10.0.0.3"), `${summary} refused`);
+        assert.equal(await lastSeen("connecting", "10.0.0.3"), `${summary} connecting: refused`);
+        assert.equal(await lastSeen("connecting", "10.0.0.30"), `${summary} connecting on 10.0.0.30: refused`);
+    });
+
     it("says in the end which passing error it met last, and what to do", async () => {
         const options = { stage: "waiting", deadline: Deadline.after(0), advice: "Look there.", poll: looks(refused) };
         await assert.rejects(waitFor(options), {

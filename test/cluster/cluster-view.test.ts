@@ -91,6 +91,11 @@ describe("the view of a cluster", () => {
         assert.deepEqual(healths(members), ["c1 unhealthy", "c2 unhealthy", "c3 unhealthy"]);
     });
 
+    it("does not mistake a bug in a member's probe for an unresponsive member", async () => {
+        const failure = new TypeError("x is undefined");
+        await assert.rejects(look({ servers: { "10.0.0.2": { failure } } }), failure);
+    });
+
     it("requires the operation's Lease, at the written version or later", async () => {
         const shown = (lease: Partial<LeaseObject>): FakeKubeAnswers => ({ lease: { ...LEASE, ...lease } });
         const check = async (lease: Partial<LeaseObject>): Promise<string | undefined> => {

@@ -152,7 +152,7 @@ describe("finding a helper controller", () => {
         assert.equal(helperControllerFacts.address, "10.0.0.9");
         const reasons = lines.map((line) => line.replace("skipping controller 10.0.0.", ""));
         const expected = [
-            /^1: connecting on 10.0.0.1: connection refused$/,
+            /^1: connecting: connection refused$/,
             /^3: it belongs to another cluster: another cluster, not 2f0c1c3e/,
             /^4: its etcd member is still a learner$/,
             /^5: its etcd has no leader$/,
@@ -238,7 +238,7 @@ describe("finding a helper controller", () => {
         const machines = { "10.0.0.1": blank(1), "10.0.0.2": undefined, "10.0.0.3": {} };
         await connect(machines);
         assert.deepEqual(details, ["skipping controller 10.0.0.1: no controller is installed on it"]);
-        assert.deepEqual(lines, ["skipping controller 10.0.0.2: connecting on 10.0.0.2: connection refused"]);
+        assert.deepEqual(lines, ["skipping controller 10.0.0.2: connecting: connection refused"]);
         await connect(machines, { isReadOnlyCaller: true });
         assert.deepEqual([details.length, lines.length], [1, 1]);
         const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
@@ -363,7 +363,7 @@ describe("finding a helper controller", () => {
             assert.ok(isFailure(error, UNREACHABLE));
             assert.match(
                 error.message,
-                /10\.0\.0\.1: connecting on.*\n {2}10\.0\.0\.2: no controller.*\nName a running/,
+                /10\.0\.0\.1: connecting: .*\n {2}10\.0\.0\.2: no controller.*\nName a running/,
             );
             return true;
         });

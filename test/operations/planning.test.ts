@@ -213,6 +213,12 @@ describe("deciding an add", () => {
         assert.match(advice, /sshd is running, then run again/);
     });
 
+    it("names an unreachable host once", () => {
+        const unreachableReason = `connecting on ${session().inputs.host}: no response`;
+        const { what } = refused(decideAdd(facts(session(), situation({ host: undefined, unreachableReason }))));
+        assert.equal(what, "the host is unreachable: connecting: no response");
+    });
+
     it("refuses to exceed `cluster.maxControllers`", () => {
         const blank = situation({ host: blankHost("c3"), cluster: cluster({}, ["c1", "c2"]) });
         const plan = decideAdd(facts(session(), blank, { state: { token: TOKEN } }));

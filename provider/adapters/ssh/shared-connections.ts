@@ -8,8 +8,17 @@
  *
  * In this file, a "session" is an established SSH connection, and a "dial" is an attempt to establish a session.
  */
+import { formatHostPort } from "../../model/addresses";
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
-import { ConnectionError, isFailure, MAY_PASS, type MkeError, NO_CONNECTION, recover } from "../../basics/errors";
+import {
+    ConnectionError,
+    isFailure,
+    MAY_PASS,
+    type MkeError,
+    NO_CONNECTION,
+    recover,
+    withoutLocation,
+} from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
@@ -216,10 +225,13 @@ export class SharedConnections {
     private timeoutError({ input }: Deadline): MkeError {
         if (this.rejection !== undefined) return this.rejection;
         const port = this.resolvedPort ?? this.access.sshSettings.port ?? SSH_DEFAULTS.port;
-        const reason = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);
+        const { host } = this.access;
+        const reason = withoutLocation(firstLine(this.lastFailure ?? "no response"), host, "connecting")
+            // A bastion's failure names this host as its destination.
+            .replace(`connecting to ${formatHostPort({ host, port })} on `, "through ");
         return new ConnectionError({
             stage: "connecting",
-            host: this.access.host,
+            host,
             what: `timed out connecting to port ${port}${input === undefined ? "" : ` (${input})`}: ${reason}`,
             ...unreachableAdvice({ port, input }),
         });

@@ -1,7 +1,6 @@
 /** The refusals of an update whose node only an administrator can repair. */
-import { adviceText, nothingChangedNote } from "../../basics/errors";
+import { adviceText, nothingChangedNote, withoutLocation } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { firstLine } from "../../basics/text";
 import { otherDrift } from "../../model/drift";
 import { summarizeDrift } from "../../model/drift-sentences";
 import { FIRST_TRIGGERS_ADVICE } from "../../model/refusals";
@@ -20,7 +19,8 @@ export function unreachableDrift({
     loginRejected,
 }: Facts): FailedRepair {
     const advice = unreachableHostAdvice(inputs.host);
-    return { drift: [otherDrift(unreachableReason)], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
+    const drift = [otherDrift(withoutLocation(unreachableReason, inputs.host))];
+    return { drift, shouldRecheck: false, ...(loginRejected !== true && { advice }) };
 }
 
 export function unreachableHostAdvice(host: string): string {
@@ -59,7 +59,7 @@ export function refuseOtherHostKey(facts: Facts): Refusal {
     const aliveClause = isFinal || Boolean(openSsh) ? "" : ", and the node in the state is alive";
     return {
         ...refuse(`the host shows a different SSH host key than expected${aliveClause}`, [
-            firstLine(facts.unreachableReason ?? ""),
+            withoutLocation(facts.unreachableReason ?? "", facts.inputs.host),
         ]),
         stage: "repairing",
         advice: adviceText([

@@ -1,4 +1,4 @@
-import { adviceText } from "../../basics/errors";
+import { adviceText, withoutLocation } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import { duplicateMachineIdRefusal } from "../host/collisions";
@@ -56,7 +56,7 @@ export function refuseUnreachableHost(facts: Facts): Refusal {
     // A failed join has pinned the key, and its machine may have been reinstalled since.
     if (hasHostKeyMismatch === true && state.hostKey !== undefined) return refuseOtherHostKey(facts);
     return {
-        ...refuse(`the host is unreachable: ${unreachableReason}`, []),
+        ...refuse(`the host is unreachable: ${withoutLocation(unreachableReason, facts.inputs.host)}`, []),
         advice: adviceText([
             "Check that the machine is up and sshd is running, then run again.",
             "If the machine is gone for good, remove the resource, or set `host` to another machine.",

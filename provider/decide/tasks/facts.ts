@@ -3,7 +3,7 @@
  * Pulumi run. A pure `decide` function then turns the facts into a `Plan` to execute, or into a `Refusal` that explains
  * why the operation must not proceed. This file has the types and wrappers that those functions share.
  */
-import { firstLine } from "../../basics/text";
+import { withoutLocation } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import type { ActualValues } from "../../model/settings/declared-values";
 import type { OpenEffect } from "../../model/effects";
@@ -170,7 +170,7 @@ export function toMatrixSituation({
         role: inputs.role,
         inputs: { ...inputs, minControllers, maxControllers },
         tokensOfThisProcess: [...run.tokens],
-        ...(hasHostKeyMismatch === true && { hostKeyMismatch: firstLine(unreachableReason) }),
+        ...(hasHostKeyMismatch === true && { hostKeyMismatch: withoutLocation(unreachableReason, inputs.host) }),
     };
 }
 

@@ -1,6 +1,6 @@
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { type MkeError, reasonOf, recover, RefusedError } from "../../basics/errors";
+import { type MkeError, recover, RefusedError } from "../../basics/errors";
 import { repairAdviceOf } from "../../cluster/no-helper";
 import { isUnusable } from "../../cluster/unusable-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
@@ -64,7 +64,7 @@ const waitUntilUsable = stage(
     async (_: HostContext, node: ManagedNode, deadline: Deadline) => {
         const connect = (): Promise<PollResult<true>> => withSession(node, () => ({ done: true }) as const);
         const poll = (): Promise<PollResult<true>> =>
-            recover(connect(), ["lone-controller"], (error) => ({ pendingReason: reasonOf(error) }));
+            recover(connect(), ["lone-controller"], (error) => ({ pendingReason: error.details.what }));
         await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, poll });
     },
 );

@@ -1,5 +1,5 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { isFailure, NO_ACCESS, reasonOf, recover, UNOBSERVED, UNREACHABLE } from "../../basics/errors";
+import { NO_ACCESS, reasonOf, recover, UNOBSERVED, UNREACHABLE, withoutLocation } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -11,6 +11,8 @@ const CHECK_STAGE = "checking whether a reboot is required";
 const WAIT_STAGE = "waiting for the host to reboot";
 /** Milliseconds to allow each command, which would otherwise hang if the host goes down while it runs. */
 const ATTEMPT_TIMEOUT = 20_000;
+/** A host that shuts down or boots may reject logins and fail commands. */
+const BOOT_FAILURES = [...UNREACHABLE, ...NO_ACCESS, "timeout", "command-failed"] as const;
 /** The check can be slow, because `needs-restarting` loads the package database. */
 const REBOOT_CHECK_SECONDS = 300;
 
@@ -71,7 +73,10 @@ export const waitForBoot = loggedStage(
             deadline,
             interval: 1000,
             advice: "Check the machine's console, or raise `maintenance.rebootTimeout`.",
-            poll: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(tolerateBootErrors),
+            poll: () =>
+                recover(checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)), BOOT_FAILURES, (error) => ({
+                    pendingReason: withoutLocation(reasonOf(error), operation.target.address),
+                })),
         }),
 );
 
@@ -82,10 +87,4 @@ async function checkBoot(
     const { bootId } = await reprobeScope({ target, inputs }, "machine", deadline);
     if (bootId === undefined || bootId === hostFacts.bootId) return { pendingReason: "the host has not gone down yet" };
     return { done: `boot ID ${bootId}` };
-}
-
-/** A host that shuts down or boots may reject logins and fail commands. */
-function tolerateBootErrors(error: unknown): PollResult<string> {
-    if (!isFailure(error, UNREACHABLE, NO_ACCESS, "timeout", "command-failed")) throw error;
-    return { pendingReason: reasonOf(error) };
 }

@@ -100,7 +100,7 @@ describe("the error for a host that is unreachable by SSH", () => {
         const error = await failureOf(second ?? Promise.reject(new Error("no failure was told")));
         assert.match(
             error.message,
-            /timed out connecting to port \d+: connecting on 127\.0\.0\.1: connection refused on port \d+\n/,
+            /^connecting on 127\.0\.0\.1: timed out connecting to port \d+: connection refused on port \d+\n/,
         );
     });
 
