@@ -11,6 +11,8 @@ import { Stack } from "./stack";
 const START = { cp: "c1", pools: { pool: "w1 w2" }, plain: true };
 const SILENT_DIFF: Patch = { file: "preview/review", from: /Effect: /g, to: "Effect: k0s keeps running. " };
 const UNABRIDGED: Patch = { file: "basics/text", from: /MAX_ITEMS = 20/g, to: "MAX_ITEMS = 99" };
+const ALL_STAY: Patch = { file: "decide/inventory/roster", from: /fate: "leaves"/g, to: 'fate: "stays"' };
+const ALL_LEAVE: Patch = { file: "decide/inventory/roster", from: /fate: "stays"/g, to: 'fate: "leaves"' };
 const MANY_LABELS = Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`site/l${index}`, "x"]));
 
 /** Plays an edit of w1 with a provider whose `diff` denies every disruption. */
@@ -40,6 +42,16 @@ describeScenes("the audit of every simulated command", __filename, [
         await scene.wait();
         await scene.refresh();
     }),
+    {
+        title: "fails a run that deletes a node which the roster keeps, or keeps one which the roster deletes",
+        start: { ...START, pools: { pool: "w1 w2 w3" } },
+        async play(scene) {
+            scene.stack.patches = [ALL_STAY];
+            await assert.rejects(scene.up({ pools: { pool: "w1 w2" } }), /deleted w3, which stays/);
+            scene.stack.patches = [ALL_LEAVE];
+            await assert.rejects(scene.up({ pools: { pool: "w1" } }), /kept w1, which leaves/);
+        },
+    },
     {
         title: "passes a drift of 30 labels, whose list is abridged, and fails a provider that prints all",
         start: { ...START, per: { w1: { labels: MANY_LABELS } } },

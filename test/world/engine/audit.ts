@@ -1,7 +1,8 @@
-/** The invariant of every simulated command: each disruption was announced, each stored drift printed, no list too long, and no refresh failed. */
+/** The invariant of every simulated command: each disruption was announced, each stored drift printed, no list too long, no refresh failed, and the roster was right. */
 import assert from "node:assert/strict";
 import { type Drift, isClusterDrift } from "../../../provider/model/drift";
 import { describeDrift, parseReportedDrift, parseStoredDrift } from "../../../provider/model/drift-sentences";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { SimEvent } from "../sim";
 import type { SimWorld } from "../sim/model/world";
 import type { Command } from "./command";
@@ -36,12 +37,13 @@ class Audit {
         this.orphans.add(command);
     }
 
-    end(command: Command): void {
+    /** `overdue`: see `RosterOracle`. */
+    end(command: Command, overdue: readonly RawObject[]): void {
         this.running.delete(command);
         const own = isOtherRelease(command)
             ? []
             : [unprintedDrift, failedRefreshes, longLists].flatMap((find) => find(command));
-        const violations = [...this.violations, ...own];
+        const violations = [...this.violations, ...own, ...command.oracle.findViolations(this.world, overdue)];
         this.violations.clear();
         if (violations.length > 0) this.report(violations);
     }

@@ -3,6 +3,7 @@ import { Queue } from "../../../provider/basics/queue";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Announcements } from "./announcements";
 import { ProviderProcess } from "./provider-process";
+import { RosterOracle } from "./roster-oracle";
 import type { Patch } from "./simulated-process";
 
 /** The result of one step. A `check` or `diff` is listed only if it failed. */
@@ -64,6 +65,7 @@ export class Command {
     readonly drifted: string[] = [];
     /** The outputs that a successful step has returned, or that `diff` has left in the state, by resource name. */
     readonly seenOutputs: [name: string, outs: RawObject][] = [];
+    readonly oracle = new RosterOracle();
     /** Resolves when the command is killed. */
     readonly killed: Promise<void>;
     isKilled = false;

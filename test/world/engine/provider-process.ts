@@ -1,6 +1,7 @@
 /** The provider process of one command. It runs on virtual time, and is called directly instead of over gRPC. */
 import crypto from "node:crypto";
 import { join } from "node:path";
+import type * as Roster from "../../../provider/decide/inventory/roster";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { parseStackExport, type StackState, type UnreadableState } from "../../../provider/model/program/stack-state";
 import type { NodeProvider } from "../../../provider/node-provider";
@@ -47,6 +48,21 @@ export class ProviderProcess extends SimulatedProcess {
         // Older releases lack this adapter.
         if (this.release !== undefined) return;
         Object.assign(this.load("adapters/local/engine-arguments") as object, { readEngineArguments: () => args });
+    }
+
+    /** From now on, passes on the rows of each roster that the provider takes. */
+    watchRosters(onRows: (rows: readonly Roster.Row[]) => void): void {
+        if (this.release !== undefined) return;
+        const roster = this.load("decide/inventory/roster") as typeof Roster;
+        for (const name of ["controllerRoster", "workerRoster"] as const) {
+            const original = roster[name];
+            const watched = (...args: Parameters<typeof Roster.workerRoster>): Roster.Row[] => {
+                const rows = original(...args);
+                onRows(rows);
+                return rows;
+            };
+            Object.assign(roster, { [name]: watched });
+        }
     }
 
     get bootstrap(): NodeProvider {

@@ -178,9 +178,20 @@ export class Stack {
         this.isUpToDate = false;
         command.process.serveStackExport(() => (options.failsExport ? undefined : this.export()));
         auditOf(world).begin(command);
-        await Promise.race([action(command), command.killed]).finally(() => auditOf(world).end(command));
+        await Promise.race([action(command), command.killed]).finally(() =>
+            auditOf(world).end(command, this.listSurvivors(command)),
+        );
         if (options.expectNoChanges) command.failIfChanged();
         return command.outcomes;
+    }
+
+    /** The outputs that outlast a successful command. Pulumi would fail if it could not delete a target, so those do not count. */
+    private listSurvivors({ isAborted, failures, options }: Command): RawObject[] {
+        if (isAborted || failures.length > 0) return [];
+        const isUndeletable = (name: string): boolean =>
+            options.targets?.includes(name) === true &&
+            this.resources().some(([, { dependsOn }]) => dependsOn.includes(name));
+        return this.resources().flatMap(([name, { outs }]) => (isUndeletable(name) ? [] : [outs]));
     }
 
     /** Pulumi deletes last, but its plan shows the deletes and replacements before the first step. */
@@ -355,6 +366,7 @@ export class Stack {
             }
         };
         for (const [name, stored] of snapshot) if (failed.has(name)) skipDependencies(stored);
+        if (this.obsoleteResources(program).length > 0) command.process.watchRosters(command.oracle.record);
         while (!command.isAborted) {
             const obsolete = this.obsoleteResources(program);
             const stillNeeded = new Set(obsolete.flatMap(([, { dependsOn }]) => dependsOn));
@@ -370,6 +382,7 @@ export class Stack {
         if (before.isPendingReplacement === true && !this.replaced.has(before)) return this.state.delete(node);
         return this.runStep(command, { node, method: "delete", before }, async () => {
             await providerOf(command, node, before.outs).delete(before.id, before.outs);
+            command.oracle.deleted.push(before.outs);
             return undefined;
         });
     }
