@@ -1,9 +1,9 @@
 /** Checks, in a live preview, the delete of a controller against the `cluster.minControllers` that `up` will apply. */
 import { adviceText } from "../basics/errors";
 import { listBatches } from "../decide/inventory/batches";
+import { controllerRoster, listDeparting } from "../decide/inventory/roster";
 import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { forecastMinimum, type LimitedRemoval, type ProgramControllers } from "../decide/preview/minimum";
-import { departingControllers } from "../decide/removal/departing-nodes";
 import { listedHostsOf } from "../inputs/controllers";
 import type { ClusterFacts } from "../model/cluster";
 import type { DepartingNode } from "../model/program/intent";
@@ -47,9 +47,7 @@ export async function prepareMinimumCheck(
     if (minControllers === undefined || "unreadable" in state) return { isKnown: false, report: () => false };
     const removal: LimitedRemoval = { node, minControllers };
     const maySkipDelete = state.nodes.some(({ owner, resource }) => owner === node.owner && resource?.hasDeletedWith);
-    const departing = departingControllers(cluster, node.owner, run.departures(clusterId)).filter(
-        ({ lifecycle }) => lifecycle?.retainOnDelete !== true,
-    );
+    const departing = listDeparting(controllerRoster(cluster, node.owner, run.departures(clusterId)));
     const program = { ...controllersOf(run, clusterId, state.nodes), departing };
     const others = earlierSteps.limitedRemovals.get(clusterId) ?? [];
     const forecast = forecastMinimum(removal, others, program, cluster);

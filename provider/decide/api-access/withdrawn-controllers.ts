@@ -6,8 +6,8 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type EtcdMemberObject, tryParseMemberId } from "../../model/cluster";
 import type { NodeDeleteContext } from "../../model/drains/handover";
 import type { KnownNode } from "../../model/outputs";
-import { selectDepartingNodes } from "../removal/departing-nodes";
 import { recordedControllers, type RecordedNode } from "../identity/recorded-nodes";
+import { controllerRoster } from "../inventory/roster";
 
 /** On an EtcdMember. It holds the member ID, because k0s reuses the object when its host joins again. */
 export const WITHDRAWN_ANNOTATION = "pulumi-mke/left-balancer";
@@ -42,19 +42,14 @@ export function withdrawnControllers(cluster: ClusterFacts): RecordedNode[] {
  * the program is consulted too, unless a controller was skipped, as under `--target`.
  */
 export function selectFellowDepartures(context: NodeDeleteContext, cluster: ClusterFacts): RecordedNode[] {
-    const { node, declaredNodes, deletedNodes, isDeletedFirst } = context;
+    const { node, declaredNodes, isDeletedFirst } = context;
     if (isDeletedFirst) return [];
-    const others = recordedControllers(cluster, []).filter(
-        (other) => other.memberId !== node.memberId && findActiveEtcdMember(cluster, other) !== undefined,
-    );
     const isFullRun = declaredNodes.every(({ kind, progress }) => kind !== "controller" || progress === "joined");
-    const expected = selectDepartingNodes("controller", isFullRun ? others : [], node.owner, context).filter(
-        ({ lifecycle }) => lifecycle?.protect !== true && lifecycle?.retainOnDelete !== true,
-    );
     // The delete of a node that another resource has taken over changes nothing.
     const listedHosts = declaredNodes.flatMap(({ host }) => host ?? []);
-    const isStillListed = ({ host }: RecordedNode): boolean => haveCommonAddress(listedHosts, [host]);
-    const isDeleted = (other: RecordedNode): boolean =>
-        deletedNodes.some(({ memberId }) => memberId === other.memberId);
-    return others.filter((other) => (expected.includes(other) || isDeleted(other)) && !isStillListed(other));
+    return controllerRoster(cluster, node.owner, context)
+        .filter(({ deleted, isDropped, fate }) => deleted !== undefined || (isFullRun && isDropped && fate !== "stays"))
+        .map(({ record }) => record)
+        .filter((other) => other.memberId !== node.memberId && findActiveEtcdMember(cluster, other) !== undefined)
+        .filter(({ host }) => !haveCommonAddress(listedHosts, [host]));
 }

@@ -3,7 +3,7 @@ import { type Declared, takeInventory } from "./inventory";
 import type { StoredNodes } from "./stored-nodes";
 
 /**
- * The inventory as plain data, for `selectDepartingNodes`. It does not wait for possible aliases: a dead node would then
+ * The inventory as plain data, for the roster. It does not wait for possible aliases: a dead node would then
  * block its successor's join until every new machine exists.
  */
 export function listStandings(declared: Declared, { nodes, pendingCreates }: StoredNodes): Standings {

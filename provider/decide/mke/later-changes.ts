@@ -1,8 +1,8 @@
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
+import { controllerRoster, listDeparting } from "../inventory/roster";
 import { findUnjoinedNodes } from "../join/joined-nodes";
-import { departingControllers } from "../removal/departing-nodes";
 
 /** True if a controller has yet to join or leave after this one. That change then restarts MKE's workloads. */
 export function expectsControllerChange(
@@ -14,7 +14,6 @@ export function expectsControllerChange(
     const controllers = inputs.cluster.controllers.map(({ host }) => host);
     const context = { cluster, clusterId, controllers, declared: departures.declaredNodes };
     if (findUnjoinedNodes("controller", context).some(({ owner }) => isLeaving || owner !== inputs.owner)) return true;
-    return departingControllers(cluster, inputs.owner, departures)
-        .filter((other) => other.nodeName !== nodeName && other.lifecycle?.retainOnDelete !== true)
-        .some(({ memberId }) => cluster.members.some(({ id }) => memberIdToHex(id) === memberId));
+    const members = controllerRoster(cluster, inputs.owner, departures).filter(({ member }) => member !== undefined);
+    return listDeparting(members).some((other) => other.nodeName !== nodeName);
 }

@@ -1,69 +1,34 @@
-/**
- * Finds the "departing" nodes: nodes that are still in the cluster, but that this Pulumi run is expected to delete.
- * Pulumi does not announce deletes to a provider. The inventory tells which resources the program has dropped, and
- * this file applies that to the nodes that the cluster's annotations describe (`RecordedNode`).
- */
-import { haveCommonAddress } from "../../model/addresses";
-import { type ClusterFacts, memberIdToHex, tryParseMemberId, type NodeObject } from "../../model/cluster";
+/** The questions that health checks and plans ask the roster about the nodes that the program has dropped. */
+import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/program/manifest";
 import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/membership/node-identity";
-import { areInSameStack, stackOfOwner } from "../../model/program/owner";
-import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
+import { areInSameStack } from "../../model/program/owner";
 import { hasHeartbeat } from "../dead-nodes/liveness";
 import { listUnneededForJoin } from "../dead-nodes/wiped-nodes";
 import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "../health/cluster-health";
-import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
-import { compareMachineIds } from "../../model/membership/machine-id";
-
-/**
- * Selects the departing nodes among `nodes`. `owner` identifies the calling resource, and only nodes of the same stack
- * are considered.
- *
- * The result alone never justifies removing a node, because a run with `--target` might skip the node's delete.
- */
-export function selectDepartingNodes(
-    kind: NodeKind,
-    nodes: readonly RecordedNode[],
-    owner: string,
-    { declaredNodes = [], standings, removeUnreachableHosts = [] }: Partial<RemovalContext>,
-    { includesReleased = false } = {},
-): RecordedNode[] {
-    const stack = stackOfOwner(owner);
-    const stackNodes = nodes.filter((node) => stackOfOwner(node.owner) === stack);
-    const declaredIndex = new DeclaredNodeIndex(stackNodes.length > 0 ? declaredNodes : []);
-    return stackNodes.filter((node) => {
-        const { host, peerAddress = host, machineId } = node;
-        const { disposition, resource } = declaredIndex.match(kind, node);
-        // The worker's resource now has a different machine, possibly at the same address.
-        if (kind === "worker" && compareMachineIds(resource?.machineId, machineId) === "other") return true;
-        if (disposition !== "dropped" && disposition !== "unknown") return disposition === "replaced";
-        // A node without a standing was released from the state, so no run deletes it.
-        const standing = standings?.get(node.owner) ?? (standings && !includesReleased ? "released" : "departing");
-        if (disposition === "dropped" && standing === "departing") return true;
-        return haveCommonAddress([host, peerAddress], removeUnreachableHosts);
-    });
-}
+import type { RecordedNode } from "../identity/recorded-nodes";
+import { controllerRoster, listDropped, type Row, workerRoster } from "../inventory/roster";
 
 export function departingControllers(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
-    return selectDepartingNodes("controller", recordedControllers(cluster, []), owner, departures);
+    return listDropped(controllerRoster(cluster, owner, departures));
+}
+
+function isUndeclared({ isDropped, isReleased }: Row): boolean {
+    return isDropped || isReleased;
 }
 
 /** The other nodes of `owner`'s stack that are down, and that the program keeps. */
 export function listKeptDownNodes(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
-    const selectKept = (kind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] => {
-        const others = nodes.filter((node) => node.owner !== owner && areInSameStack(node.owner, owner));
-        const departing = selectDepartingNodes(kind, others, owner, departures, { includesReleased: true });
-        return others.filter((node) => !departing.includes(node));
-    };
-    const downIds = cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
-    const controllers = recordedControllers(cluster, []).filter(({ memberId = "" }) => downIds.includes(memberId));
+    const down = controllerRoster(cluster, owner, departures).filter(
+        ({ member }) => member !== undefined && member.health !== "healthy",
+    );
     const silent = cluster.nodes.filter((node) => !node.ready && !hasHeartbeat(node, cluster));
-    return [
-        ...selectKept("controller", controllers),
-        ...selectKept("worker", recordedWorkers({ ...cluster, nodes: silent })),
-    ];
+    return [...down, ...workerRoster({ ...cluster, nodes: silent }, owner, departures)]
+        .filter((row) => !isUndeclared(row))
+        .map(({ record }) => record)
+        .filter((node) => node.owner !== owner && areInSameStack(node.owner, owner));
 }
 
 /**
@@ -77,15 +42,16 @@ export function exemptDeparting(
     departures: RemovalContext,
     cluster: ClusterFacts,
 ): HealthExemptions {
-    const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
-    const select = (nodeKind: NodeKind, nodes: readonly RecordedNode[]): RecordedNode[] =>
-        selectDepartingNodes(nodeKind, nodes, owner, departures, { includesReleased: true });
+    const notReady = cluster.nodes.filter(({ ready }) => !ready);
+    const rows = [
+        ...workerRoster({ ...cluster, nodes: notReady }, owner, departures),
+        // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
+        ...(kind === "worker" ? controllerRoster(cluster, owner, departures) : []),
+    ];
     const { purpose = "join" } = exemptions;
     const ignored = [
         ...(purpose === "join" ? listUnneededForJoin(kind, cluster) : []),
-        ...select("worker", notReadyWorkers),
-        // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
-        ...(kind === "worker" ? select("controller", recordedControllers(cluster, [])) : []),
+        ...rows.filter(isUndeclared).map(({ record }) => record),
     ];
     return {
         ...exemptions,

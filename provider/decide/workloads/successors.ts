@@ -27,7 +27,7 @@ import type { DeclaredNode, RemovalContext } from "../../model/program/manifest"
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { taintId, parseTaint } from "../host/taints";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
-import { selectDepartingNodes } from "../removal/departing-nodes";
+import { controllerRoster, listDropped, workerRoster } from "../inventory/roster";
 import { hasWorkingKubelet } from "../health/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
 import { findNodeByName } from "../../model/membership/node-lookup";
@@ -198,12 +198,7 @@ function leavingNodes(
     owner: string,
     departures: RemovalContext,
 ): RecordedNode[] {
-    return selectDepartingNodes(
-        kind,
-        kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []),
-        owner,
-        departures,
-    );
+    return listDropped((kind === "worker" ? workerRoster : controllerRoster)(cluster, owner, departures));
 }
 
 export function leavingNodeNames(cluster: ClusterFacts, owner: string, departures: RemovalContext): string[] {

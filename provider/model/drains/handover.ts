@@ -8,15 +8,14 @@
 import type { Cascade } from "../program/cascade";
 import type { DrainInputs, NodeInputs, Role } from "../inputs";
 import type { DepartingNode } from "../program/intent";
-import type { DeclaredNode, FailedOperation, Standings } from "../program/manifest";
+import type { DeclaredNode, FailedOperation, RemovalContext } from "../program/manifest";
 
 /** The context of a `delete`: the node as stored in the state, and what the current program declares. */
-export interface NodeDeleteContext {
+export interface NodeDeleteContext extends Pick<RemovalContext, "standings" | "isComplete" | "commandFacts"> {
     readonly node: DepartingNode & { readonly role: Role; readonly clusterId?: string | undefined };
     /** The controller addresses in the node's stored inputs. */
     readonly controllers: readonly string[];
     readonly declaredNodes: readonly DeclaredNode[];
-    readonly standings?: Standings | undefined;
     /** The nodes of this cluster for which Pulumi has called `delete` in this run, including this node. */
     readonly deletedNodes: readonly DepartingNode[];
     /** The node operations that have failed so far in this Pulumi run. */

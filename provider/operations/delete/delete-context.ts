@@ -19,11 +19,14 @@ export function deleteContextOf(run: Run, node: NodeOutputs): NodeDeleteContext 
     const group = program
         .groups()
         .find(({ prefix, isComponent }) => isComponent && findKeyInComponent(prefix, node) !== undefined);
+    const { standings, isComplete = false, commandFacts } = run.departures(node.clusterId ?? "");
     return {
         node,
         controllers: inputsFromOutputs(node).cluster.controllers.map(({ host }) => host),
         declaredNodes: program.nodes(),
-        standings: program.readStandings?.(),
+        standings,
+        isComplete,
+        commandFacts,
         deletedNodes: program.deletedNodesOf(node.clusterId),
         failures: failures.all,
         // If the program still declares the node's resource, then this delete is part of replacing that resource.

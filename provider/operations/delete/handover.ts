@@ -23,17 +23,17 @@ import { findVolumeSources } from "../../stages/workloads/may-move";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hasK0sState } from "../../decide/join/bootstrap";
 import { hasPassedIrreversibleStep, isActiveMember } from "../../decide/removal/finish-removal";
-import { readPartialDestroy } from "./partial-destroy";
+import { describePartialDestroy } from "./partial-destroy";
 
 /**
  * Collects what the workload checks need to know: which successors exist, and whether the node is still in service.
  * `state` holds the stored outputs of the node to delete.
  */
-export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Promise<Handover> {
+export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Handover {
     const deleteContext = deleteContextOf(run, state);
     const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor;
     const { kind, successors } = determineSuccessors(deleteContext, facts.cluster);
-    const partialDestroy = kind === "destroy" && (await readPartialDestroy(run, deleteContext, facts));
+    const partialDestroy = kind === "destroy" && describePartialDestroy(deleteContext, facts);
     return {
         ...(partialDestroy ? { kind: "shrink", partialDestroy } : { kind }),
         successors,

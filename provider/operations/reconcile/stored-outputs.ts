@@ -9,12 +9,17 @@ import type { RawObject } from "../../model/raw-object";
 import type { StackState, StoredResource, UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { migrateStackState } from "../../state/migrations";
-
-const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();
+import { readPulumiCommand } from "./pulumi-command";
 
 /** The state of `owner`'s stack. One export serves the whole run, which warns once if it fails. */
 export function readStackState(run: Run, owner: string): Promise<StackState | UnreadableState> {
-    return statesByRun.getOrInsertComputed(run, () => exportOrWarn(run, owner));
+    return (run.stackState ??= exportOrWarn(run, owner).then((state) => {
+        run.commandFacts = {
+            command: readPulumiCommand(),
+            resources: "resources" in state ? state.resources : undefined,
+        };
+        return state;
+    }));
 }
 
 /** Logs on the row of `owner`'s stack, for a subject that has no resource. Each line begins with `name`. */

@@ -8,8 +8,7 @@ import type { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { encryptionFileOf } from "../../decide/declared/config";
-import { recordedControllers } from "../../decide/identity/recorded-nodes";
-import { selectDepartingNodes } from "../../decide/removal/departing-nodes";
+import { departingControllers } from "../../decide/removal/departing-nodes";
 import {
     adviseOnDroppedKeys,
     describeDroppedKey,
@@ -231,8 +230,7 @@ async function readOtherServers(
     deadline: Deadline,
 ): Promise<OtherServer[]> {
     const { clusterFacts, inputs, peers, departures, acceptedDegradedNodes } = operation;
-    const controllers = recordedControllers(clusterFacts, []);
-    const departing = selectDepartingNodes("controller", controllers, inputs.owner, departures());
+    const departing = departingControllers(clusterFacts, inputs.owner, departures());
     const read = async (member: Member): Promise<OtherServer[]> => {
         const name = member.name || member.peerHosts.join(",");
         const host = await peers.openMember(member);
