@@ -10,7 +10,7 @@
  *
  * Any other running node was released from the state, or is not this stack's. The inventory omits it.
  */
-import type { DeclaredNodeIndex, ExistingNode, NodeMatch } from "../../model/program/declared-node-index";
+import type { DeclaredNodeIndex, ExistingNode } from "../../model/program/declared-node-index";
 import { type DeclaredGroup, type DeclaredNode, ownersOf } from "../../model/program/manifest";
 import { type Batch, listBatches } from "./batches";
 import type { StoredNode } from "./stored-nodes";
@@ -65,24 +65,19 @@ export function takeInventory(declared: Declared, stored: readonly StoredNode[])
     return {
         isUnlisted,
         standingOfStored(node) {
-            const match = declared.index.match(node.kind, node);
-            if (isListed(match)) return "declared";
+            if (declared.index.listsHostOf(node.kind, node)) return "declared";
             if (node.resource?.isPendingDelete === true) return "departing";
-            if (match.resource !== undefined) return "declared";
+            if (declared.index.match(node.kind, node).resource !== undefined) return "declared";
             const isDropped = isUnlisted(node) && !possibleAliases.some(({ kind }) => kind === node.kind);
             return isDropped || declared.isComplete ? "departing" : "undecided";
         },
         standingOfJoin(join) {
+            if (declared.index.listsHostOf(join.kind, join)) return "declared";
             const match = declared.index.match(join.kind, join);
-            if (isListed(match)) return "declared";
             if (match.resource !== undefined) return match.disposition === "replaced" ? "abandoned" : "undecided";
             const batches = listBatches([...stored, ...[join.pendingCreate ?? []].flat()]);
             const isDropped = hasBatchArrived(join.owner, batches, join.record?.isLate === true ? 2 : 1);
             return isDropped || declared.isComplete ? "abandoned" : "undecided";
         },
     };
-}
-
-function isListed({ disposition }: NodeMatch<DeclaredNode>): boolean {
-    return disposition === "kept" || disposition === "moved";
 }

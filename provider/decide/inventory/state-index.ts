@@ -9,6 +9,7 @@ import { asNonEmptyString } from "../../model/raw-object";
 import type { RecordedNode } from "../identity/recorded-nodes";
 
 export interface StateIndex extends CommandFacts {
+    /** For a run without a program, in which a protected resource spares its dependencies. */
     readonly whySpared: (urn: string) => string | undefined;
     /** The flag of an exclusion whose reach the state does not show. */
     readonly unresolvedExclusion: string | undefined;
@@ -19,6 +20,14 @@ export interface StateIndex extends CommandFacts {
 
 const UNREAD: CommandFacts = { command: parsePulumiCommand(undefined, {}), resources: undefined };
 const indexesByFacts = new WeakMap<CommandFacts, Map<string, StateIndex>>();
+const selectionsByFacts = new WeakMap<CommandFacts, StateIndex["whySpared"]>();
+
+/** Why the CLI's flags keep a run from deleting the resource. Ignores `protect`, which the run's program may remove. */
+export function whyUnselected(facts: CommandFacts | undefined = UNREAD, urn: string): string | undefined {
+    const select = (): StateIndex["whySpared"] =>
+        findSpared({ ...facts.command, ignoresProtect: true }, facts.resources ?? []);
+    return selectionsByFacts.getOrInsertComputed(facts, select)(urn);
+}
 
 export function indexState(facts: CommandFacts | undefined = UNREAD, clusterId: string): StateIndex {
     const indexes = indexesByFacts.getOrInsertComputed(facts, () => new Map());

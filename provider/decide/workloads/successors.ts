@@ -27,7 +27,7 @@ import type { DeclaredNode, RemovalContext } from "../../model/program/manifest"
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { taintId, parseTaint } from "../host/taints";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
-import { controllerRoster, listDropped, workerRoster } from "../inventory/roster";
+import { listDropped, rosterOf } from "../inventory/roster";
 import { hasWorkingKubelet } from "../health/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
 import { findNodeByName } from "../../model/membership/node-lookup";
@@ -191,19 +191,10 @@ export function nodesTakingOver(kind: NodeKind, successors: readonly Successor[]
     return cluster.nodes.filter((node) => node.ready && !node.unschedulable && isSameKind(node));
 }
 
-/** Lists the leaving nodes of one stack. `owner` may be any resource of that stack. */
-function leavingNodes(
-    kind: NodeKind,
-    cluster: ClusterFacts,
-    owner: string,
-    departures: RemovalContext,
-): RecordedNode[] {
-    return listDropped((kind === "worker" ? workerRoster : controllerRoster)(cluster, owner, departures));
-}
-
+/** `owner` may be any resource of the stack. */
 export function leavingNodeNames(cluster: ClusterFacts, owner: string, departures: RemovalContext): string[] {
     return (["worker", "controller"] as const)
-        .flatMap((kind) => leavingNodes(kind, cluster, owner, departures))
+        .flatMap((kind) => listDropped(rosterOf(kind, cluster, owner, departures)))
         .map(({ nodeName }) => nodeName);
 }
 
@@ -237,7 +228,7 @@ export function findNodesReplacedBy(
     // Exclude nodes whose resource is still declared. Such a resource provides its own replacement.
     const isStillDeclared = (node: RecordedNode): boolean =>
         departures.declaredNodes.some((candidate) => candidate.kind === kind && matchesOwner(candidate, node.owner));
-    const dropped = leavingNodes(kind, cluster, owner, departures).filter((node) => !isStillDeclared(node));
+    const dropped = listDropped(rosterOf(kind, cluster, owner, departures)).filter((node) => !isStillDeclared(node));
     const droppedFromSamePool = dropped.filter(
         (node) => component !== undefined && findKeyInComponent(component, node) !== undefined,
     );
@@ -262,7 +253,9 @@ export function findPredecessors(
 ): RecordedNode[] {
     const joining = departures.declaredNodes.find((candidate) => candidate.kind === kind && candidate.owner === owner);
     if (joining === undefined) return [];
-    const oldNodes = leavingNodes(kind, cluster, owner, departures).filter((node) => matchesOwner(joining, node.owner));
+    const oldNodes = listDropped(rosterOf(kind, cluster, owner, departures)).filter((node) =>
+        matchesOwner(joining, node.owner),
+    );
     return [...oldNodes, ...findNodesReplacedBy(joining, cluster, departures)];
 }
 

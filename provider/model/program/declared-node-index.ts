@@ -53,6 +53,11 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
             if (node.formerOwner !== undefined) this.byKey.set(nodeKey(node.kind, node.formerOwner), node);
     }
 
+    /** True if the node's own resource ("kept") or another one ("moved") lists its host. */
+    listsHostOf(kind: NodeKind, node: ExistingNode): boolean {
+        return ["kept", "moved"].includes(this.match(kind, node).disposition);
+    }
+
     match(kind: NodeKind, node: ExistingNode): NodeMatch<N> {
         const { owner, host, peerAddress, isHostFromProgram = true } = node;
         const resource = this.byKey.get(nodeKey(kind, owner));

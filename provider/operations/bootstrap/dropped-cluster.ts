@@ -7,15 +7,14 @@ import {
     listDroppedClusters,
     refuseBootstrapBeside,
 } from "../../decide/inventory/dropped-cluster";
+import { whyUnselected } from "../../decide/inventory/state-index";
 import { isReachable } from "../../decide/join/bootstrap";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { NodeInputs } from "../../model/inputs";
-import { findSpared } from "../../model/program/selection";
 import type { Run } from "../../run/run";
 import { declaredOf, readStoredNodes } from "../inventory/lists";
 import { addressOf } from "../inventory/previous-controllers";
-import { readPulumiCommand } from "../reconcile/pulumi-command";
-import { readStoredResources } from "../reconcile/stored-outputs";
+import { readCommandFacts } from "../reconcile/stored-outputs";
 import { shortTimeoutSeconds } from "../reconcile/target";
 import { tryProbeHost } from "./survey";
 
@@ -26,8 +25,8 @@ const DECLARATION_SECONDS = 60;
 export async function findDroppedCluster(run: Run, inputs: NodeInputs): Promise<DroppedCluster | undefined> {
     const stored = await readStoredNodes(run, inputs.owner);
     if ("unreadable" in stored) return undefined;
-    const whySpared = findSpared(readPulumiCommand(), (await readStoredResources(run, inputs.owner)) ?? []);
-    const isSpared = (urn: string): boolean => whySpared(urn) !== undefined;
+    const facts = await readCommandFacts(run, inputs.owner);
+    const isSpared = (urn: string): boolean => whyUnselected(facts, urn) !== undefined;
     const lists = { stored: stored.nodes, declared: declaredOf(run), isSpared };
     for (const cluster of listDroppedClusters(lists, run.program.lifecycleOf(inputs).component))
         if (!(await hasEnded(cluster, inputs))) return cluster;

@@ -5,18 +5,17 @@
  */
 import { settleAll } from "../../basics/settle-all";
 import { TOKEN_ANNOTATION } from "../../decide/host/names";
+import { whyUnselected } from "../../decide/inventory/state-index";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import type { NodeObject } from "../../model/cluster";
 import { buildNodeUrn } from "../../model/program/owner";
-import { findSpared } from "../../model/program/selection";
 import { containsCiphertext } from "../../model/program/stack-state";
 import { mayRedirect } from "../../model/rollout/impact";
 import { guessConnection } from "../../run/sibling-connection";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
-import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { NodeWithState } from "../reconcile/session";
-import { readStoredOutputs, readStoredResources } from "../reconcile/stored-outputs";
+import { readCommandFacts, readStoredOutputs } from "../reconcile/stored-outputs";
 import { redirectWorker } from "../update/rolling-update";
 
 /** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
@@ -56,10 +55,11 @@ async function isInRun({ run }: NodeWithState, worker: NodeOutputs): Promise<boo
     if (worker.status === "joining") return false;
     const resource = run.program.resourceOf(worker);
     if (resource !== undefined) return resource.progress === "joined";
-    const command = readPulumiCommand();
-    const whySpared = findSpared(command, (await readStoredResources(run, worker.owner)) ?? []);
+    const facts = await readCommandFacts(run, worker.owner);
     // An excluded resource may hide the workers that depend on it.
-    return command.excludes.length === 0 && whySpared(buildNodeUrn(worker.owner, "worker")) === undefined;
+    return (
+        facts.command.excludes.length === 0 && whyUnselected(facts, buildNodeUrn(worker.owner, "worker")) === undefined
+    );
 }
 
 /**

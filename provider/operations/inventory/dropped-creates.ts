@@ -25,7 +25,7 @@ export async function announceDroppedCreates(run: Run, stackOwner: string): Prom
         const isDropped =
             !(resource?.protect === true || resource?.retainOnDelete === true) &&
             !nodes.some((node) => node.host === host && (host !== undefined || node.owner === owner)) &&
-            !["kept", "moved"].includes(run.program.nodeIndex().match(kind, create).disposition);
+            !run.program.nodeIndex().listsHostOf(kind, create);
         isDroppedByCreate.set(create, isDropped);
         if (!isDropped) continue;
         const { name } = parseOwner(owner);

@@ -3,6 +3,7 @@ import { readEngineArguments } from "../../adapters/local/engine-arguments";
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
 import type { Log } from "../../basics/log";
+import type { CommandFacts } from "../../model/program/manifest";
 import { parseStackFlag } from "../../model/program/pulumi-command";
 import { stackOfOwner, buildUrn } from "../../model/program/owner";
 import type { RawObject } from "../../model/raw-object";
@@ -14,12 +15,18 @@ import { readPulumiCommand } from "./pulumi-command";
 /** The state of `owner`'s stack. One export serves the whole run, which warns once if it fails. */
 export function readStackState(run: Run, owner: string): Promise<StackState | UnreadableState> {
     return (run.stackState ??= exportOrWarn(run, owner).then((state) => {
-        run.commandFacts = {
-            command: readPulumiCommand(),
-            resources: "resources" in state ? state.resources : undefined,
-        };
+        run.commandFacts = toCommandFacts(state);
         return state;
     }));
+}
+
+export async function readCommandFacts(run: Run, owner: string): Promise<CommandFacts> {
+    const state = await readStackState(run, owner);
+    return run.commandFacts ?? toCommandFacts(state);
+}
+
+function toCommandFacts(state: StackState | UnreadableState): CommandFacts {
+    return { command: readPulumiCommand(), resources: "resources" in state ? state.resources : undefined };
 }
 
 /** Logs on the row of `owner`'s stack, for a subject that has no resource. Each line begins with `name`. */
@@ -55,8 +62,7 @@ async function exportOrWarn(run: Run, owner: string): Promise<StackState | Unrea
 
 /** Undefined if the state cannot be read. */
 export async function readStoredResources(run: Run, owner: string): Promise<readonly StoredResource[] | undefined> {
-    const state = await readStackState(run, owner);
-    return "unreadable" in state ? undefined : state.resources;
+    return (await readCommandFacts(run, owner)).resources;
 }
 
 /** The outputs of the resources that `owner`'s stack has in this cluster. Undefined if the state cannot be read. */

@@ -1,9 +1,10 @@
 /** Pulumi ends a preview at the first node that fails. So that one edit suffices, its advice covers the later removals too. */
+import { rosterOf } from "../../decide/inventory/roster";
 import type { VolumeEvidence } from "../../decide/workloads/losses";
 import { treatmentOf } from "../../decide/workloads/rules";
-import { findNodeOfResource } from "../../decide/workloads/successors";
 import { mayBeOn } from "../../decide/workloads/volumes";
 import { haveCommonAddress } from "../../model/addresses";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 import { leavingNamesOf } from "./leaving-nodes";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
@@ -34,12 +35,12 @@ export async function readLaterVolumes(operation: Removal): Promise<LaterVolumes
 
 /** Only its `diff` proves that a node is replaced, so for the nodes that Pulumi has not shown, the address must tell. */
 function listLaterRemovals(operation: Removal): string[] {
-    const { clusterFacts, handover, isDryRun = false, kind, nodeName } = operation;
+    const { clusterFacts, handover, inputs, isDryRun = false, kind, nodeName } = operation;
     if (handover === undefined || handover.partialDestroy?.isTeardown === true) return [];
-    const declared = operation.departures().declaredNodes.flatMap((resource) => {
-        // The machine ID may be the successor's.
-        const node = findNodeOfResource({ ...resource, machineId: undefined }, clusterFacts.nodes);
-        if (node === undefined || resource.kind !== kind) return [];
+    const rows = rosterOf(kind, clusterFacts, inputs.owner, operation.departures());
+    const declared = rows.flatMap(({ record, resource, fate }) => {
+        const node = findNodeByName(clusterFacts.nodes, record.nodeName);
+        if (node === undefined || resource === undefined || fate === "stays") return [];
         const keepsAddress = resource.host !== undefined && haveCommonAddress([resource.host], node.addresses);
         return { name: node.name, keepsAddress, isShown: resource.progress !== "declared" };
     });

@@ -202,6 +202,15 @@ describeScenes("hooks.leaveBalancer", __filename, [
         },
     },
     {
+        title: "leaves a dropped controller in the balancer if `--target` spares it",
+        start,
+        async play(scene) {
+            const waves = watchWaves(scene);
+            await scene.up(ONLY_C3, { targets: ["cp-n2", "cp-n3"] });
+            assert.deepEqual(waves(), ["c2"]);
+        },
+    },
+    {
         title: "runs a dropped host's own commands, although it has already run those of the control plane",
         start: { ...start, per: { c1: { hooks: { ...hooks, leaveBalancer: ["echo own"] } } } },
         async play(scene) {

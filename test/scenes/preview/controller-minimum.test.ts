@@ -109,6 +109,14 @@ describeScenes("the live preview of `cluster.minControllers`", __filename, [
         },
     },
     {
+        title: "does not count a dropped controller that only the state retains",
+        start: { ...PLAIN, ...limited("c1 c2 c3", 2) },
+        async play(scene) {
+            scene.stack.storedOptions.set("c2", { retainOnDelete: true });
+            await assertPasses(scene, limited("c1", 1));
+        },
+    },
+    {
         title: "passes the delete of a dead controller",
         start: PLAIN,
         async play(scene) {

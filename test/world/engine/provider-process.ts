@@ -54,9 +54,9 @@ export class ProviderProcess extends SimulatedProcess {
     watchRosters(onRows: (rows: readonly Roster.Row[]) => void): void {
         if (this.release !== undefined) return;
         const roster = this.load("decide/inventory/roster") as typeof Roster;
-        for (const name of ["controllerRoster", "workerRoster"] as const) {
-            const original = roster[name];
-            const watched = (...args: Parameters<typeof Roster.workerRoster>): Roster.Row[] => {
+        for (const name of ["controllerRoster", "workerRoster", "rosterOf"] as const) {
+            const original = roster[name] as (...args: unknown[]) => Roster.Row[];
+            const watched = (...args: unknown[]): Roster.Row[] => {
                 const rows = original(...args);
                 onRows(rows);
                 return rows;
