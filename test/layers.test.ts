@@ -108,6 +108,27 @@ describe("the code above the adapters", () => {
         ]);
     });
 
+    it("asks the roster which nodes leave, and reads none of its sources in another file", () => {
+        const mayRead = [
+            ...["decide/inventory/", "model/", "run/program", "../sdk/"],
+            // These judge machines, which are not nodes.
+            ...["decide/settings/address-change", "preview/replaced-machines"],
+            // These judge one component's hosts, or the resources that the run has skipped.
+            ...["decide/dead-nodes/predecessors", "decide/removal/late-removals", "decide/join/joined-nodes"],
+            // These judge a stored node or its replacement, which may have no row.
+            ...["operations/cluster-summary", "operations/delete/delete", "operations/inventory/dropped-creates"],
+            ...["operations/upgrade/retire-controllers", "preview/departures", "preview/live-obstacles"],
+            ...["preview/live", "preview/review"],
+        ];
+        const readers = matchesIn(/(?:\.|[{,] )(findSpared|disposition|retainOnDelete)\b/g).filter(
+            ({ file }) => !mayRead.some((path) => (path.endsWith("/") ? file.startsWith(path) : file === path)),
+        );
+        assert.deepEqual(
+            readers.map(({ file, name }) => `${file} reads ${name}`),
+            [],
+        );
+    });
+
     it("finds each kind of failure in the table of docs/development/architecture.md", () => {
         const source = sources.find(({ file }) => file === "basics/errors")?.text ?? "";
         const declarations = source.slice(source.indexOf("const UNREACHABLE"), source.indexOf("type Failure<"));
