@@ -99,6 +99,42 @@ describe("the code above the adapters", () => {
         );
     });
 
+    it("declares a class of failures only to state a kind, or to add data or behaviour", () => {
+        const classes = matchesIn(/\bclass (\w+) extends (\w+(?:Error|Helper)|Error) \{/g);
+        assert.deepEqual(
+            classes.flatMap(({ name, base }) => ([name, base].includes("MkeError") ? [] : name)).sort(),
+            [
+                // These have fields of their own, or act when they are created.
+                ...["InitFailure", "InvalidYaml", "KubeError", "NoLeader", "OwnHelperError", "PassphraseError"],
+                ...["ProgramError", "ProxyError", "UnusableHelper", "YamlSyntaxError"],
+                // These are no failures, so that they pass every `recover` on their way to the one place that catches them.
+                ...["MalformedResponseError", "UnannouncedRestart", "UnreadableArchiveError", "UsageError"],
+            ].sort(),
+        );
+        const withoutKind = matchesIn(
+            /\bclass (\w+) extends MkeError \{(?!\s+(?:constructor\([^)]*)?readonly kind\b)/g,
+        );
+        assert.deepEqual(withoutKind, []);
+    });
+
+    it("decides by no runbook topic and by no stage's name", () => {
+        const field = String.raw`[\w.?]*\b(?:topic|stage)\b`;
+        const tests = [
+            String.raw`${field} [!=]== (?!undefined)`,
+            String.raw`[!=]== ${field}`,
+            String.raw`(?:\.(?:includes|has)|switch )\(${field}`,
+            String.raw`${field}\??\.(?:startsWith|endsWith|includes|match)\(`,
+        ];
+        const files = matchesIn(new RegExp(tests.join("|"), "g")).map(({ file }) => file);
+        // The first shortens a message. The second serves `pulumi-mke explain <topic>`.
+        assert.deepEqual([...new Set(files)], ["basics/errors", "inspect/runbook-targets"]);
+    });
+
+    it("has no catch that ignores its error, which would hide a bug", () => {
+        const catches = matchesIn(/\.catch\(\s*(?:async )?\((?:_\w*(?:: \w+)?)?\)(?:: [^=]+)? =>/g);
+        assert.deepEqual([...new Set(catches.map(({ file }) => file))], ["basics/best-effort"]);
+    });
+
     it("tests no flag of a failure, except for a hint on waiting and two on credentials", () => {
         const flags = matchesIn(/\.details\.((?:is|has|lacks|may|was)[A-Z]\w*)/g).filter(isAbove);
         assert.deepEqual(flags.map(({ file, name }) => `${file} tests ${name}`).sort(), [

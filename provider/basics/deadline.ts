@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Classification, classify } from "./concerns";
 import { firstLine } from "./text";
-import type { Topic } from "./topics";
 import { throwIfCancelled } from "./cancel-scope";
 import { timesOutEarly } from "./early-timeout";
 import { requireEngine } from "./engine";
@@ -61,7 +61,7 @@ export class Deadline {
     }
 }
 
-export interface WaitOptions<T> {
+export interface WaitOptions<T> extends Classification {
     readonly stage: string;
     readonly host?: string;
     readonly deadline: Deadline;
@@ -77,8 +77,6 @@ export interface WaitOptions<T> {
     readonly advice?: Advice;
     /** See `ErrorDetails`. */
     readonly timeoutsToRaise?: readonly string[];
-    /** Section of `docs/runbook.md`, for the error. */
-    readonly topic?: Topic;
     /**
      * Keeps waiting after Ctrl-C or after the Pulumi engine has exited. Set this if the caller has started a cluster
      * change and must observe the outcome (docs/safety.md, rule 18). By default, the engine's exit aborts the wait with
@@ -94,9 +92,8 @@ export interface WaitOptions<T> {
     readonly waitsInCalls?: true;
 }
 
-/** The result of one poll. `topic`: the runbook section for the timeout error, unless the wait specifies its own. */
-export type PollResult<T> =
-    { readonly done: T } | { readonly pendingReason: string; readonly topic?: Topic | undefined };
+/** The result of one poll. The timeout error gets its classification, unless the wait specifies its own. */
+export type PollResult<T> = { readonly done: T } | ({ readonly pendingReason: string } & Classification);
 
 /**
  * Polls until the result is `done`. A failure that `MAY_PASS` counts as "not yet". Any other error aborts the wait.
@@ -112,7 +109,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         const pollStartedAt = performance.now();
         const result = await pollOnce(options.waitsInCalls ? options.poll : () => withoutWaiting(options.poll));
         if ("done" in result) return result.done;
-        if ("pendingReason" in result) lastSeen = { status: result.pendingReason, topic: result.topic };
+        if ("pendingReason" in result) lastSeen = { status: result.pendingReason, ...classify(result) };
         else {
             const shouldIgnoreFailure = deadline.expired && lastSeen.status !== undefined;
             if (!shouldIgnoreFailure) lastSeen = { ...lastSeen, failure: result.failed };
@@ -159,9 +156,8 @@ export function throttled(
 }
 
 /** The result of the last successful poll, and the latest failure since then. */
-interface LastSeen {
+interface LastSeen extends Classification {
     readonly status?: string;
-    readonly topic?: Topic | undefined;
     readonly failure?: unknown;
 }
 
@@ -184,7 +180,7 @@ async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResu
 }
 
 function waitTimeoutError<T>(options: WaitOptions<T>, lastSeen: LastSeen): TimeoutError {
-    const { stage, host, advice, topic = lastSeen.topic, timeoutsToRaise = [] } = options;
+    const { stage, host, advice, timeoutsToRaise = [] } = options;
     const { status, failure } = lastSeen;
     // Without a status, `what` quotes the whole failure, including its advice.
     const quoted = status === undefined && isFailure(failure) ? failure.details.timeoutsToRaise : undefined;
@@ -194,7 +190,7 @@ function waitTimeoutError<T>(options: WaitOptions<T>, lastSeen: LastSeen): Timeo
         host,
         what,
         advice,
-        topic,
+        ...classify((options.concern ?? options.topic) ? options : lastSeen),
         timeoutsToRaise: timeoutsToRaise.concat(quoted ?? []),
     });
 }

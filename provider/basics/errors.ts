@@ -4,6 +4,7 @@
  * that it handles.
  */
 
+import { type Classification, classify, type Concern } from "./concerns";
 import { runbookLink, type Topic } from "./topics";
 import { type Advice, type Effect, formatMessage, type Message, splitLines } from "./message";
 import { firstLine, printable } from "./text";
@@ -29,14 +30,13 @@ export function nothingChangedNote(hasEarlierChanges: boolean): Effect {
  * Why an operation cannot proceed. A planner returns it as a `Refusal`, every error carries one, and dry runs report
  * it.
  */
-export interface Diagnosis extends Message {
+export interface Diagnosis extends Message, Classification {
     /** The stage in the error message; default `planning the operation`. */
     readonly stage?: string;
     /** The supporting observations, one per line. */
     readonly evidence: readonly string[];
     /** The next step, if it needs no runbook. */
     readonly advice?: string;
-    readonly topic?: Topic;
 }
 
 /** The part that has failed, for the callers to which the same kind means something else there. */
@@ -56,7 +56,7 @@ export type Source =
     /** The cluster's storage, which is not the etcd that k0s manages. No other controller would do better. */
     | "storage";
 
-export interface ErrorDetails extends Message {
+export interface ErrorDetails extends Message, Classification {
     /** What was being done, as in the log: `joining etcd`. */
     readonly stage: string;
     /** The host's address. Absent if the error does not concern a single host. */
@@ -65,8 +65,6 @@ export interface ErrorDetails extends Message {
     readonly exitCode?: number | undefined;
     /** The inputs of the deadlines that the message advises raising, such as `timeouts.lock`. */
     readonly timeoutsToRaise?: readonly string[] | undefined;
-    /** The section of the runbook that covers diagnosis and repair. */
-    readonly topic?: Topic | undefined;
     readonly cause?: unknown;
     /** Overrides what `isTransient` derives from the kind. Only the loops that repeat a call read it. */
     readonly isTransient?: boolean;
@@ -150,8 +148,12 @@ export abstract class MkeError extends Error {
         this.name = new.target.name;
     }
 
+    get concern(): Concern | undefined {
+        return this.details.concern;
+    }
+
     get topic(): Topic | undefined {
-        return this.details.topic;
+        return classify(this.details).topic;
     }
 
     /** Unabridged. For a failed command, this is its output. */
@@ -160,14 +162,14 @@ export abstract class MkeError extends Error {
     }
 
     get diagnosis(): Diagnosis {
-        const { stage, what, topic } = this.details;
+        const { stage, what } = this.details;
         const evidence = splitLines(this.evidence).filter((line) => line !== "");
         const advice = flattenAdvice(this.details.advice).filter((sentence) => typeof sentence === "string");
         return {
             stage,
             what,
             evidence,
-            ...(topic && { topic }),
+            ...classify(this.details),
             ...(advice.length > 0 && { advice: adviceText(advice) }),
         };
     }
@@ -176,8 +178,8 @@ export abstract class MkeError extends Error {
      * Returns a copy of the same class with one more sentence of advice. The original is not modified, because
      * concurrent operations may share it.
      */
-    withAddedAdvice(sentence: string | Effect, topic = this.topic): this {
-        return this.withDetails({ ...(topic && { topic }), advice: [this.details.advice, sentence] });
+    withAddedAdvice(sentence: string | Effect, classification?: Classification): this {
+        return this.withDetails({ ...classification, advice: [this.details.advice, sentence] });
     }
 
     /** Returns a copy of the same class with these details replaced. */
@@ -340,7 +342,7 @@ function summaryOf({ stage, host, what, exitCode }: ErrorDetails): string {
 
 function formatErrorMessage(details: ErrorDetails): string {
     const { evidence, advice, followsFailure = false } = details;
-    const topic = followsFailure ? undefined : details.topic;
+    const topic = followsFailure ? undefined : classify(details).topic;
     const message = formatMessage({
         what: summaryOf(details),
         evidence: abridge(splitLines(evidence)),

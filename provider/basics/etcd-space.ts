@@ -27,12 +27,9 @@ export function isOutOfSpace(errorMessage: string): boolean {
     return errorMessage.includes("database space exceeded");
 }
 
-/**
- * Advice for a write that etcd rejected for lack of space. `topic` names the section of docs/runbook.md that covers
- * etcd alarms.
- */
-export function outOfSpaceAdvice(errorMessage: string): Pick<ErrorDetails, "advice" | "topic"> | undefined {
+/** Advice for a write that etcd rejected for lack of space. Undefined for any other error. */
+export function outOfSpaceAdvice(errorMessage: string): Pick<ErrorDetails, "advice" | "concern"> | undefined {
     return isOutOfSpace(errorMessage)
-        ? { advice: `${QUOTA_EXCEEDED} ${DEFRAGMENT_ADVICE}.`, topic: "unhealthy-bystander" }
+        ? { advice: `${QUOTA_EXCEEDED} ${DEFRAGMENT_ADVICE}.`, concern: "unhealthy-bystander" }
         : undefined;
 }

@@ -47,7 +47,7 @@ export function loneControllerError(host: string, cause: unknown, facts?: HostFa
             host,
             what: `it is the only controller, and it cannot be queried: ${withoutLocation(reasonOf(cause), host, HELPER_SEARCH.stage)}`,
             advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
-            topic: "lone-controller",
+            concern: "lone-controller",
             isTransient:
                 isServerError(cause) ||
                 (awaitsStart() && toSkippedCandidate(host, cause, facts).condition === "running"),
@@ -61,7 +61,10 @@ export function loneControllerError(host: string, cause: unknown, facts?: HostFa
 export function otherClusterError(host: string, cause: Error): RefusedError {
     const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
     const advice = isUnusable(cause, "other-ca") ? PIN_NEW_CA_ADVICE : undefined;
-    return new RefusedError({ ...HELPER_SEARCH, host, what, advice, topic: "foreign-cluster", cause }, "other-cluster");
+    return new RefusedError(
+        { ...HELPER_SEARCH, host, what, advice, concern: "unfit-host", topic: "foreign-cluster", cause },
+        "other-cluster",
+    );
 }
 
 /** A candidate that cannot be the helper, with the reason. */

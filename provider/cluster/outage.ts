@@ -26,7 +26,7 @@ export interface ControllerState {
     readonly votersWithoutLeader?: readonly string[] | undefined;
 }
 
-export type Outage = Pick<ErrorDetails, "what" | "advice" | "topic">;
+export type Outage = Pick<ErrorDetails, "what" | "advice" | "concern">;
 
 const RESTORE_DOCS = `${documentPath("backups.md")}#restoring`;
 
@@ -100,7 +100,7 @@ function describeStoppedControllers(stopped: readonly string[]): Outage {
             "The API returns once a majority is running, so do not wait for one before starting the next.",
             "Leave them stopped only if the cluster has since been restored on another host.",
         ]),
-        topic: "quorum",
+        concern: "quorum",
     };
 }
 
@@ -112,7 +112,7 @@ function describeNotServing(running: readonly string[]): Outage {
             "Otherwise check `journalctl -u k0scontroller` on these hosts, and that a majority of etcd's " +
                 "members is running and can connect to each other on port 2380.",
         ]),
-        topic: "quorum",
+        concern: "quorum",
     };
 }
 
@@ -155,6 +155,6 @@ function describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable 
                       SAVE_SURVIVOR_ADVICE,
                       `If the disks are lost, ${restoreAdvice}`,
                   ]),
-        topic: "quorum",
+        concern: "quorum",
     };
 }

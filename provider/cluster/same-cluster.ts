@@ -120,6 +120,7 @@ function differentClustersError(identities: readonly ClusterIdentity[]): Refused
                 : "List controllers of one cluster only, or select the cluster with `cluster.id`.",
             nothingChangedNote(false),
         ],
+        concern: "unfit-host",
         topic: "second-cluster",
     });
 }

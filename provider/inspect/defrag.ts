@@ -135,7 +135,7 @@ async function connectMembers({ inputs, caller, cluster, log }: DefragJob): Prom
         else if (result.value !== undefined) memberClients.push(result.value);
     }
     // An unusable controller is only logged. An unexpected error, or a host that k0sctl has locked, stops the command.
-    const fatalError = failures.find((error) => !isFailure(error) || error.topic === "lock-held");
+    const fatalError = failures.find((error) => !isFailure(error) || error.concern === "concurrent-change");
     // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
     // linearizable read.
     const helperClient = memberClients.find(({ id }) => id === cluster.helperControllerFacts.memberId);

@@ -2,6 +2,7 @@
  * Builds the inspection report for one host from a dry run. A dry run probes the host and plans a create, an update and
  * a delete, without applying any of the plans.
  */
+import { classify } from "../basics/concerns";
 import { describeDrift, reportedSentence } from "../model/drift-sentences";
 import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
@@ -237,6 +238,8 @@ function describeRemoval(plan: ExistingNodePlans["remove"], listStepTitles: DryR
     }
 }
 
-export function toRefusedResult({ what, evidence, advice, topic }: Refusal): DryRunResult {
+export function toRefusedResult(refusal: Refusal): DryRunResult {
+    const { what, evidence, advice } = refusal;
+    const { topic } = classify(refusal);
     return { refused: what, evidence, ...omitUndefined({ advice, topic }) };
 }

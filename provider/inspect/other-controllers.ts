@@ -48,6 +48,6 @@ export async function requireOtherControllers({
             "Put the hosts back, or add other controllers first.",
             DESTROY_CLUSTER_ADVICE,
         ],
-        topic: "still-declared",
+        concern: "still-declared",
     });
 }

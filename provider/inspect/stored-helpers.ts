@@ -58,12 +58,12 @@ export async function connectThroughState(
         if (!isFailure(error) || members.length === candidates.length) throw error;
         // A host in the middle of its join looks like a broken member, so only the others can show an outage.
         if (members.length > 0) return connectCluster({ ...request, candidates: members, expectedCluster }, deadline);
-        if (error.topic !== "quorum") throw error;
+        if (error.concern !== "quorum") throw error;
         const what = "no listed controller has joined yet";
         throw error.withDetails({
             what,
             advice: "Fix the errors of their resources, and run again.",
-            topic: undefined,
+            concern: undefined,
         });
     }
 }

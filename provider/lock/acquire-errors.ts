@@ -54,10 +54,9 @@ const TIMEOUT_INPUT = "timeouts.lock";
 
 /** The error for a wait that has timed out. */
 export function acquireTimeoutError(attempt: AcquireFailure, timeoutSeconds: number, clock: LockClock): MkeError {
-    // An error that links to a runbook section (`topic`) needs the repair described there, so do not advise a longer
-    // timeout.
+    // An error with a known cause needs a repair, so do not advise a longer timeout.
     if ("failure" in attempt)
-        return attempt.failure.topic ? attempt.failure : withTimeoutInputAdvice(attempt.failure, TIMEOUT_INPUT);
+        return attempt.failure.concern ? attempt.failure : withTimeoutInputAdvice(attempt.failure, TIMEOUT_INPUT);
     if ("contestedLease" in attempt)
         return withTimeoutInputAdvice(contentionError(attempt, timeoutSeconds), TIMEOUT_INPUT);
     return "unavailableNodes" in attempt

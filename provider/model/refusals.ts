@@ -37,7 +37,7 @@ export function otherClusterError(
             `To move the node, ${moveAdvice}.`,
             role === "worker" ? FIRST_TRIGGERS_ADVICE : undefined,
         ]),
-        topic: "other-cluster",
+        concern: "other-cluster",
     });
 }
 

@@ -8,6 +8,7 @@
  *
  * A `pipeline` callback returns the steps to run in order. Entries that are `false` or `undefined` are skipped.
  */
+import { classify } from "../basics/concerns";
 import type { HostView } from "../adapters/host";
 import { settleAll } from "../basics/settle-all";
 import { reasonOf, recover, RefusedError } from "../basics/errors";
@@ -198,7 +199,7 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
             ...error.details,
             host: target.address,
             advice: [error.details.advice, "k0s was not restarted: every node needs its image bundles first."],
-            topic: "upgrade-refused",
+            ...classify("upgrade-refused"),
             cause: error,
         });
     });
@@ -207,7 +208,7 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
 /**
  * Runs the steps on the dependents in parallel. Skips a dependent that keeps its k0s version (`change` is undefined).
  *
- * An error with the topic "upgrade-refused" means that the dependent is unfit for the new version, and stops the
+ * An error about "upgrade-refused" means that the dependent is unfit for the new version, and stops the
  * upgrade. Any other `MkeError`, such as a lost connection, only logs a warning, because the dependent's own update
  * repeats the steps.
  */
@@ -219,7 +220,7 @@ function runOnDependents(
     const run = (dependent: DependentUpgrade): Promise<void> => {
         const { machine, change } = dependent;
         return recover(pipeline<HostContext>(() => change && steps(change, dependent))(machine), "any", (error) => {
-            if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
+            if (error.concern !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Log each refusal, because only the first one reaches the user as an error.
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");
             throw error;

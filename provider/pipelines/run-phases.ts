@@ -56,7 +56,7 @@ export async function runChangePhases(
             // The node may still be serving, for example with its old settings, so undo `hooks.beforeStop`.
             if (phase === "changing" && stopsK0s) await bestEffort(runAfterStart(operation));
             // Cordon the Node again if its system pods fail, so that no further pods are scheduled on it.
-            if (phase === "verifying" && uncordons && isFailure(error) && error.topic === "system-pods")
+            if (phase === "verifying" && uncordons && isFailure(error) && error.concern === "system-pods")
                 await bestEffort(operation.heldLock.assertHeld().then(() => cordonNode(operation)));
             return { phase, error };
         }

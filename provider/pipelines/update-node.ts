@@ -87,7 +87,7 @@ function listTitles(operation: HostOperation, update: CheckedUpdate): string[] {
 const UNDO_MAINTENANCE_ADVICE =
     "Commands under a new `maintenance.id` run on this node first. Removing `maintenance` returns it to service as it is, once it is healthy.";
 
-/** Adds advice on resuming or undoing the turn. An error's `topic` is its runbook section. */
+/** Adds advice on resuming or undoing the turn. */
 function withResumeAdvice(
     operation: HostOperation,
     { needsTurn, blockingWork: work }: CheckedUpdate,
@@ -98,13 +98,15 @@ function withResumeAdvice(
     const resumeAdvice = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
     let error = cause;
     if (work.includes("upgrade"))
-        error = cause.withAddedAdvice(`${resumeAdvice}\n${revertUpgradeAdvice(operation)}`, "upgrade-failed");
+        error = cause.withAddedAdvice(`${resumeAdvice}\n${revertUpgradeAdvice(operation)}`, {
+            topic: "upgrade-failed",
+        });
     else if (work.includes("maintenance"))
-        error = cause.withAddedAdvice(`${resumeAdvice}\n${UNDO_MAINTENANCE_ADVICE}`, "maintenance-failed");
+        error = cause.withAddedAdvice(`${resumeAdvice}\n${UNDO_MAINTENANCE_ADVICE}`, { topic: "maintenance-failed" });
     // A failure of new settings has advice of its own, and replacing the node would not help.
-    else if (work.includes("restart") && cause.topic !== "k0s-settings") error = cause.withAddedAdvice(resumeAdvice);
-    if (cause.topic === "workloads") return cause.withAddedAdvice(resumeAdvice);
-    return cause.topic === "system-pods" ? error.withAddedAdvice(acceptNodeAdvice(nodeName)) : error;
+    else if (work.includes("restart") && cause.concern !== "k0s-settings") error = cause.withAddedAdvice(resumeAdvice);
+    if (cause.concern === "workloads") return cause.withAddedAdvice(resumeAdvice);
+    return cause.concern === "system-pods" ? error.withAddedAdvice(acceptNodeAdvice(nodeName)) : error;
 }
 
 function revertUpgradeAdvice({ kind, clusterFacts, progress }: HostOperation): string {

@@ -153,7 +153,7 @@ export function refuseShrinking(before: number, after: number, minControllers: n
             "Put the hosts back, or lower `cluster.minControllers`.",
             UNLISTED_CONTROLLERS_ADVICE,
         ],
-        topic: "quorum",
+        concern: "quorum",
     });
 }
 

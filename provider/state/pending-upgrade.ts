@@ -121,7 +121,7 @@ export function upgradeRefusedError(
             rollForwardAdvice,
             `If it no longer runs ${from}, run \`pulumi refresh\` first.`,
         ],
-        topic: "upgrade-refused",
+        concern: "upgrade-refused",
     });
 }
 

@@ -24,7 +24,7 @@ export function requireListedControllers(name: string, controllers: unknown): vo
             "List the hosts, or name the cluster's other controllers in `cluster.controllers`.",
             DESTROY_CLUSTER_ADVICE,
         ],
-        topic: "still-declared",
+        concern: "still-declared",
     });
 }
 
@@ -50,7 +50,7 @@ export function confirmOtherControllers(
             const reason = `\`hosts\` is empty, and the cluster has not confirmed that enough controllers stay: ${messageOf(error)}`;
             refuseUpdate(
                 name,
-                isFailure(error, REFUSAL) && error.topic === "still-declared" ? error.message : reason,
+                isFailure(error, REFUSAL) && error.concern === "still-declared" ? error.message : reason,
                 component,
             );
         }

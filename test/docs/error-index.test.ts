@@ -5,7 +5,7 @@ import { describe, it } from "mocha";
 import ts from "typescript";
 import { readSection } from "../../cli/runbook";
 import { TOPICS } from "../../provider/basics/topics";
-import { runbookTopicForCell } from "../../provider/decide/plans/plan-common";
+import { classifyCell } from "../../provider/decide/plans/plan-common";
 import type { Verdict } from "../../provider/decide/tables/verdicts";
 import { root } from "../world/support/root";
 
@@ -34,7 +34,7 @@ describe("the runbook's index by error text", function () {
             // A refusal of the node matrix quotes its verdict, which also selects the section.
             if (text.startsWith("Verdict"))
                 return (
-                    topics.join() !== runbookTopicForCell({ scenario: 4, verdict: text as Verdict, operation: "add" })
+                    topics.join() !== classifyCell({ scenario: 4, verdict: text as Verdict, operation: "add" }).topic
                 );
             const found = literals.filter((literal) => literal.text.includes(text));
             const linked = found.flatMap((literal) => topicsNear(literal, literals));

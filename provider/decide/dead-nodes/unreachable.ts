@@ -50,7 +50,6 @@ export function refuseUnreachable(
     const livenessText = livenessState === "alive" ? "the node is alive" : "the node may be alive";
     const what = `the host shows a different SSH host key than expected, and ${livenessText}: ${why}`;
     return {
-        // "living-node" is the error's runbook topic.
         ...refuse(what, [hostKeyMismatch], "living-node"),
         // Repeat the check before failing, because a node that has just died still looks alive.
         shouldRecheck: true,

@@ -30,7 +30,7 @@ export function refuseMovedController(
             `the controller's address has changed: etcd expects it at ${previousAddresses}`,
             evidence,
             // The section of docs/runbook.md that the error refers to.
-            "broken-installation",
+            { topic: "broken-installation" },
         ),
         advice:
             `Give the machine ${previousAddresses} again, restart k0s on it, and use that address in the program.\n` +

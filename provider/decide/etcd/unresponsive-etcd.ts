@@ -30,7 +30,10 @@ export function refuseUnverifiedEtcd(
             : "its etcd member could not be confirmed healthy";
     const evidence = [`the host's etcd did not report its cluster ID: ${targetEtcd.queryFailure}`, membershipEvidence];
     return {
-        ...refuse("the host's etcd does not respond and may belong to a separate cluster", evidence, "second-cluster"),
+        ...refuse("the host's etcd does not respond and may belong to a separate cluster", evidence, {
+            concern: "unfit-host",
+            topic: "second-cluster",
+        }),
         // The failure may be transient, so probe again before reporting the refusal.
         shouldRecheck: true,
         advice: adviceText([

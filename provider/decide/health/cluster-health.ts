@@ -5,6 +5,7 @@
  * A "member" is an entry in etcd's member list. EtcdMember and ControlNode are custom resources that k0s creates for
  * each controller.
  */
+import { type Classification, classify, type Concern } from "../../basics/concerns";
 import { adviceToPaste } from "../../basics/message";
 import { adviceText } from "../../basics/errors";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
@@ -23,7 +24,6 @@ import { isWipedMember, isWipedNode, rebuildAdvice } from "../dead-nodes/wiped-n
 import { isUnmanaged } from "./autoscaled";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
-import type { Topic } from "../../basics/topics";
 import { REMOVE_BEFORE_JOIN_ADVICE } from "../etcd/quorum";
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
@@ -59,16 +59,11 @@ export function withNodeTolerance(
     };
 }
 
-export interface Problem {
+export interface Problem extends Classification {
     /** One clause, without times or counters. */
     readonly what: string;
     /** The problem should resolve by itself, so the caller waits instead of failing. */
     readonly transient: boolean;
-    /**
-     * The section of docs/runbook.md that explains the fix. For example, "unhealthy-bystander" covers unhealthy nodes
-     * other than the node being changed.
-     */
-    readonly topic?: Topic;
     /** The problem concerns a Node, not etcd. */
     readonly isNodeProblem?: true;
     /** The node's host no longer has k0s, so nothing but its rebuild ends the problem. */
@@ -80,9 +75,9 @@ export interface Problem {
     readonly restartedNode?: string;
 }
 
-/** The runbook section of the first problem that has one. */
-export function firstRunbookTopic(problems: readonly Problem[]): Topic | undefined {
-    return problems.find(({ topic }) => topic !== undefined)?.topic;
+/** The classification of the first problem that has one. */
+export function classifyProblems(problems: readonly Problem[]): Classification {
+    return classify(problems.find(({ concern }) => concern !== undefined));
 }
 
 /** The advice of all problems, without duplicates. */
@@ -155,7 +150,12 @@ function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemption
     return etcdMembers
         .filter(({ leave, memberId }) => leave && memberId !== undefined && ids.has(memberId))
         .filter(({ memberId }) => memberId !== undefined && !exemptions.memberIds.includes(memberId))
-        .map(({ name }) => ({ what: `EtcdMember ${name} is leaving`, transient: true, topic: "leave-in-progress" }));
+        .map(({ name }) => ({
+            what: `EtcdMember ${name} is leaving`,
+            transient: true,
+            concern: "concurrent-change",
+            topic: "leave-in-progress",
+        }));
 }
 
 /** Reports the NotReady Nodes. Workers are reported only if more of them are NotReady than `maxNotReadyWorkers`. */
@@ -197,7 +197,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         return {
             what,
             transient,
-            topic: "unhealthy-bystander",
+            ...classify("unhealthy-bystander"),
             isNodeProblem: true,
             isWiped,
             advice,
@@ -282,11 +282,11 @@ export function versionProblems(
         .map(({ name, k0sVersion }) =>
             persistentProblem(
                 `controller ${name} runs k0s ${k0sVersion}, but ${helperController.nodeName} runs ${helperController.k0sVersion}`,
-                "version-mismatch",
+                { concern: "concurrent-change", topic: "version-mismatch" },
             ),
         );
 }
 
-function persistentProblem(what: string, topic: Topic): Problem {
-    return { what, transient: false, topic };
+function persistentProblem(what: string, about: Concern | Classification): Problem {
+    return { what, transient: false, ...classify(about) };
 }

@@ -96,7 +96,7 @@ export function duplicateMachineIdRefusal(name: string): Refusal {
     // The state may be transient, so probe again for a while before failing.
     const shouldRecheck = true;
     return {
-        ...refuse(what, [], "other-machine", shouldRecheck),
+        ...refuse(what, [], { topic: "other-machine" }, shouldRecheck),
         // `systemd-machine-id-setup` would restore the ID from D-Bus's copy.
         advice:
             "Give the new machine a unique ID " +

@@ -44,7 +44,7 @@ export function refuseDirectoryMismatch({
         ...refuse(
             "the directories that k0s uses differ from the program",
             [`${mismatch.source}: ${descriptions.join("; ")}`],
-            "directories",
+            { concern: "unfit-host", topic: "directories" },
         ),
         advice: adviceText([
             `Set ${correctedInputs}.`,
@@ -81,7 +81,10 @@ const FOREIGN_CONTENT = "a reset would delete files that neither k0s nor pulumi-
 export function refuseForeignContent(host: HostFacts): Refusal | undefined {
     const evidence = describeForeignContent(host);
     if (evidence.length === 0) return undefined;
-    return { ...refuse(FOREIGN_CONTENT, evidence, "directories"), advice: "Move them elsewhere, or delete them." };
+    return {
+        ...refuse(FOREIGN_CONTENT, evidence, { concern: "unfit-host", topic: "directories" }),
+        advice: "Move them elsewhere, or delete them.",
+    };
 }
 
 /**
@@ -96,7 +99,10 @@ export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefin
     if (isConfirmed || foreignKubeletEntries.length === 0) return undefined;
     const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";
     return {
-        ...refuse(what, [`kubeletRootDir holds ${formatList(foreignKubeletEntries)}`], "directories"),
+        ...refuse(what, [`kubeletRootDir holds ${formatList(foreignKubeletEntries)}`], {
+            concern: "unfit-host",
+            topic: "directories",
+        }),
         advice: "Move these files out of the directory, then run again.",
     };
 }

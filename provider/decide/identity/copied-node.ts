@@ -20,7 +20,7 @@ export function refuseCopyOfLiveNode(facts: Facts, host: HostFacts): Refusal | u
     // The Node of a machine that has only changed its address soon reports the new one.
     const shouldRecheck = facts.originalAddress === undefined;
     return {
-        ...refuse(what, [], "other-machine", shouldRecheck),
+        ...refuse(what, [], { topic: "other-machine" }, shouldRecheck),
         advice: adviceText([
             "Shut the copy down, because it has the original's credentials. Then use an image of a machine that has never joined.",
             `The image must not contain the k0s service, ${host.data.dir}, /etc/pulumi-mke, or an ID in /etc/machine-id.`,

@@ -55,7 +55,7 @@ export function refuseRestartIfRenamed(
         "Or change `triggers`, which resets the host and rejoins it under the new name.",
         FIRST_TRIGGERS_ADVICE,
     ]);
-    return { ...refuse(what, [], "renamed-machine"), advice };
+    return { ...refuse(what, [], { topic: "renamed-machine" }), advice };
 }
 
 /** None of these actions can repair a Node whose host was renamed. */

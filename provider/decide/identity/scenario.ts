@@ -44,7 +44,7 @@ export function classifyHostScenario(
     const facts = { host, cluster, node, evidence: collectEvidence(host, cluster, node, nodeName) };
     // k0s is running if a process holds k0s's lock file, or if `k0s status` responds.
     if (k0sUnitOf(host) === undefined && (host.isDaemonLockHeld || host.status.state === "responding")) {
-        return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
+        return refuse("k0s runs, but not as a service", facts.evidence, { topic: "unknown-state" });
     }
     if (!isInstalled(host)) return classifyNotInstalled(facts);
     return isHealthy(host) ? classifyHealthy(facts) : classifyUnhealthy(facts);
@@ -136,7 +136,10 @@ function classifyNotInstalled({ host, cluster, evidence }: ScenarioFacts): Scena
         case "same-cluster":
             return createReport(10, evidence);
         case "other-cluster":
-            return refuse("k0s is not installed, but another cluster's CA is left", evidence, "foreign-cluster");
+            return refuse("k0s is not installed, but another cluster's CA is left", evidence, {
+                concern: "unfit-host",
+                topic: "foreign-cluster",
+            });
         case "unreadable":
             return createReport(9, evidence);
         case "none":
@@ -148,7 +151,7 @@ function classifyHealthy({ host, cluster, node, evidence }: ScenarioFacts): Scen
     const identity = identifyHostCluster(host, cluster.helperController);
     if (identity === "other-cluster") return createReport(5, evidence);
     if (identity !== "same-cluster")
-        return refuse("k0s runs, but its cluster's CA cannot be read", evidence, "unknown-state");
+        return refuse("k0s runs, but its cluster's CA cannot be read", evidence, { topic: "unknown-state" });
     if (!runsKubelet(host)) return createReport(2, evidence);
     if (node === undefined) return createReport(4, evidence);
     return createReport(node.ready ? 2 : 3, evidence);

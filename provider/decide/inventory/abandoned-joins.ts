@@ -70,7 +70,7 @@ export function refuseOverObstacle(join: UnstoredJoin): Refusal {
     const refusal = refuse(
         `${describeNode(join)}, which has no resource, cannot be removed`,
         [what, describeInterruption(join)],
-        ABANDONED_TOPIC,
+        { topic: ABANDONED_TOPIC },
     );
     return { ...refusal, advice: `${advice}\n${redeclareAdvice(join)}`.trim() };
 }
@@ -168,7 +168,7 @@ export function decideAbandonedRemoval(
     const { node, member } = findNodeAndMember(state, facts.cluster);
     const { record } = join;
     if (member !== undefined && record?.kind === "add" && record.baseline.includes(memberIdToHex(member.id)))
-        return refuse("it was an etcd member before that join", [], ABANDONED_TOPIC);
+        return refuse("it was an etcd member before that join", [], { topic: ABANDONED_TOPIC });
     const isOwnHost = hasMarkerOf(join, facts);
     const hasLeft = node === undefined && member === undefined;
     const id = tryParseMemberId(state.memberId);
@@ -179,7 +179,9 @@ export function decideAbandonedRemoval(
             ? decideRemoveFromCluster(withTokenOfHost(facts, join, state))
             : decideRemovalIfDead(facts, state);
     if (plan.kind !== "leave-alone") return plan;
-    return refuse("its host responds, but cannot be proven to be the machine that joined", [plan.why], ABANDONED_TOPIC);
+    return refuse("its host responds, but cannot be proven to be the machine that joined", [plan.why], {
+        topic: ABANDONED_TOPIC,
+    });
 }
 
 /** After a killed retry, the Node may still have the token of the first create. Both creates are the same join. */

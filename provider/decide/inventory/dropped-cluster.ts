@@ -80,5 +80,5 @@ export function refuseBootstrapBeside({ clusterId, controllers }: DroppedCluster
         "To create another cluster, drop or destroy the old one in a separate run.",
         "If the old one is gone, first run `pulumi state delete --target-dependents URN` for each of its nodes.",
     ]);
-    return { ...refuse(what, [], "bootstrap-refused"), advice };
+    return { ...refuse(what, [], { topic: "bootstrap-refused" }), advice };
 }

@@ -123,7 +123,7 @@ export function planBootstrap(
 
 export function refuseBootstrap(evidence: readonly string[]): Refusal {
     return {
-        ...refuse("cannot bootstrap: a cluster may already exist", evidence, "bootstrap-refused"),
+        ...refuse("cannot bootstrap: a cluster may already exist", evidence, { topic: "bootstrap-refused" }),
         advice: NOT_BLANK_ADVICE,
     };
 }
@@ -181,7 +181,8 @@ function planBootstrapOnHost(
     const { version } = inputs.k0s;
     if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);
     const unsupported = describeUnsupportedVersion(version);
-    if (unsupported !== undefined) return refuse(unsupported, [], "version-mismatch");
+    if (unsupported !== undefined)
+        return refuse(unsupported, [], { concern: "concurrent-change", topic: "version-mismatch" });
     const peer = selectPeerAddress(host, inputs, networkRangesOf(inputs).services);
     if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);

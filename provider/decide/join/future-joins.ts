@@ -1,6 +1,7 @@
 /**
  * Predicts, before a cluster is bootstrapped, whether any of its other nodes would be unable to join (safety.md 27).
  */
+import { classify } from "../../basics/concerns";
 import { adviceText } from "../../basics/errors";
 import { isSameMachine, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
@@ -47,7 +48,7 @@ function refuseHostProblems({ host, inputs }: FutureNode, problems: readonly str
     if (problems.length === 0)
         return refuseInvalidNodeName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
     const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
-    return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
+    return { ...refuse(problems.join("; "), []), stage: "pre-flight", concern: "requirements", advice };
 }
 
 /** Refuses each host that has the machine ID of a different machine earlier in the list, as after cloning a disk. */
@@ -91,7 +92,7 @@ export function predictJoinRefusals(
 export function refuseCollision(node: FutureNode, earlierNodes: readonly FutureNode[]): Refusal | undefined {
     const clones = earlierNodes.flatMap(({ host }) => findClonedHosts([host, node.host]));
     const refusal = clones[0]?.[1] ?? refuseDuplicateAddress(node, earlierNodes) ?? refuseTakenName(node, earlierNodes);
-    return refusal && { ...refusal, topic: "name-taken", shouldRecheck: false };
+    return refusal && { ...refusal, ...classify("name-taken"), shouldRecheck: false };
 }
 
 /** Combines the refusals of all hosts into one, so that the user can fix every problem before the next run. */

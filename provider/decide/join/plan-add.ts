@@ -103,7 +103,10 @@ function refuseHungEtcd({ targetEtcd }: ReachableSituation, { verdict }: NodeCla
     if (!isEtcdUnresponsive(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
     // With `shouldRecheck`, the caller plans again for a limited time before it fails.
-    return { ...refuse("the host's etcd does not respond", evidence, "broken-installation"), shouldRecheck: true };
+    return {
+        ...refuse("the host's etcd does not respond", evidence, { topic: "broken-installation" }),
+        shouldRecheck: true,
+    };
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */

@@ -23,7 +23,10 @@ export function refuseIfK0sctlLocked(host: HostFacts | undefined): Refusal | und
     const lock = host?.k0sctlLock;
     if (lock === undefined) return undefined;
     return {
-        ...refuse(`k0sctl is running against this host (${lock.holder})`, [], "lock-held"),
+        ...refuse(`k0sctl is running against this host (${lock.holder})`, [], {
+            concern: "concurrent-change",
+            topic: "lock-held",
+        }),
         shouldRecheck: true,
         advice:
             "Wait for k0sctl to finish, or stop it, then run again. Its lock (/run/lock/k0sctl) expires 30 " +
@@ -39,7 +42,7 @@ export function refuseVersionConflicts(versions: VersionFacts): Refusal | undefi
     const conflicts = versionConflicts(versions);
     if (conflicts.length === 0) return undefined;
     return {
-        ...refuse(formatList(conflicts, "; "), [], "version-mismatch"),
+        ...refuse(formatList(conflicts, "; "), [], { concern: "concurrent-change", topic: "version-mismatch" }),
         advice: versionConflictAdvice(unfinishedPlans(versions.autopilotPlans)),
     };
 }

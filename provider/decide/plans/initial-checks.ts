@@ -6,11 +6,11 @@ import type { RemovalContext } from "../../model/program/manifest";
 import type { VersionFacts } from "../host/component-versions";
 import { isUnmanaged } from "../health/autoscaled";
 import {
+    classifyProblems,
     collectAdvice,
     clusterProblems,
     type HealthExemptions,
     type Problem,
-    firstRunbookTopic,
     withNodeTolerance,
 } from "../health/cluster-health";
 import { exemptDeparting } from "../removal/departing-nodes";
@@ -37,7 +37,7 @@ export function refuseUnhealthyCluster(facts: HealthFacts, baseExemptions: Healt
     const advice = adviceText(collectAdvice(persistentProblems)) || undefined;
     const reasons = persistentProblems.map(({ what }) => what);
     return {
-        ...refuse(formatList(reasons, "; "), [], firstRunbookTopic(persistentProblems)),
+        ...refuse(formatList(reasons, "; "), [], classifyProblems(persistentProblems)),
         ...omitUndefined({ advice }),
     };
 }

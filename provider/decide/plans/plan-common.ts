@@ -2,9 +2,9 @@
  * Checks and lookups that the plans for adding, updating and removing a node share.
  *
  * Planning starts from a "situation": the resource's inputs and Pulumi state, plus what was just read from the host and
- * the cluster. A check returns a `Refusal` if the operation must not run. The refusal's "topic", such as "wrong-role",
- * names the section of docs/runbook.md that tells the user what to do.
+ * the cluster. A check returns a `Refusal` if the operation must not run.
  */
+import { type Classification } from "../../basics/concerns";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { type Member, memberIdFromHex, tryParseMemberId, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { MemberState } from "../../model/membership/etcd-reading";
@@ -55,14 +55,17 @@ function refuseSecondCluster({
     const hostEvidence = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
     if (targetEtcd.clusterId !== helperController.etcdClusterId) {
         const helperEvidence = `${helperController.address} serves cluster ${memberIdToHex(helperController.etcdClusterId)}`;
-        return refuse(what, [hostEvidence, helperEvidence], "second-cluster");
+        return refuse(what, [hostEvidence, helperEvidence], { concern: "unfit-host", topic: "second-cluster" });
     }
     // `memberIds` is undefined on a learner, which cannot list members.
     const mayListHelper = targetEtcd.memberIds?.includes(helperController.memberId) ?? true;
     if (mayListHelper) return undefined;
     const memberListEvidence = `${helperController.address} (${memberIdToHex(helperController.memberId)}) is not in the host's etcd member list`;
     // The helper may have left etcd between the two queries, so the operation reads the state again before failing.
-    return { ...refuse(what, [hostEvidence, memberListEvidence], "second-cluster"), shouldRecheck: true };
+    return {
+        ...refuse(what, [hostEvidence, memberListEvidence], { concern: "unfit-host", topic: "second-cluster" }),
+        shouldRecheck: true,
+    };
 }
 
 /**
@@ -123,7 +126,10 @@ export function refuseUnlistedMember(
     // It is unclear which member belongs to the host. The matrix refuses that case anyway.
     if (verdict.ambiguity !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
     const what = "the host's etcd is running, but the cluster does not list it as a member";
-    return { ...refuse(what, verdict.evidence, "second-cluster"), shouldRecheck: true };
+    return {
+        ...refuse(what, verdict.evidence, { concern: "unfit-host", topic: "second-cluster" }),
+        shouldRecheck: true,
+    };
 }
 
 export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClassification): Refusal {
@@ -132,7 +138,7 @@ export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClas
     const refusal = refuse(
         what,
         [...scenario.evidence, ...(verdict?.evidence ?? []), ...evidence],
-        verdict?.ambiguity === undefined ? runbookTopicForCell(cell) : TOPIC_BY_AMBIGUITY[verdict.ambiguity],
+        verdict?.ambiguity === undefined ? classifyCell(cell) : BY_AMBIGUITY[verdict.ambiguity],
         isTransientClassification({ scenario, verdict }),
     );
     return { ...refusal, matrixCell: { scenario: cell.scenario, verdict: cell.verdict } };
@@ -142,9 +148,9 @@ export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClas
  * The runbook sections for a host that matches several etcd members (`members`) or several EtcdMember resources
  * (`objects`). The usual sections do not fit, because their instructions select a member by address or name.
  */
-const TOPIC_BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Topic>> = {
-    members: "ghost-member",
-    objects: "unknown-state",
+const BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Classification>> = {
+    members: { concern: "ghost-member" },
+    objects: { topic: "unknown-state" },
 };
 
 /** In these names, "CR" is the EtcdMember custom resource, and "OOB" means out of band. */
@@ -155,27 +161,27 @@ const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
     VerdictOOBRemovalStaleCR: "removed-out-of-band",
     VerdictCorruptedRemoval: "interrupted-removal",
     VerdictUnknown: "unknown-state",
-    VerdictLeaveRequested: "leave-in-progress",
-    VerdictLeftCRNotUpdated: "leave-in-progress",
     VerdictMemberLeftCRNeedsCleanup: "interrupted-removal",
 };
 
-/** The runbook section for a cell that refuses. */
-export function runbookTopicForCell({
+/** The concern and the runbook section of a cell that refuses. */
+export function classifyCell({
     scenario,
     verdict,
     operation,
-}: Pick<Cell, "scenario" | "verdict"> & { operation: NodeOperation }): Topic {
-    if (isForeignClusterScenario(scenario)) return "foreign-cluster";
+}: Pick<Cell, "scenario" | "verdict"> & { operation: NodeOperation }): Classification {
+    if (isForeignClusterScenario(scenario)) return { concern: "unfit-host", topic: "foreign-cluster" };
     // k0s is on the host, but no cluster CA was found.
-    if (scenario === 9) return "unknown-state";
+    if (scenario === 9) return { topic: "unknown-state" };
+    if (verdict === "VerdictLeaveRequested" || verdict === "VerdictLeftCRNotUpdated")
+        return { concern: "concurrent-change", topic: "leave-in-progress" };
     const verdictTopic = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
-    if (verdictTopic !== undefined) return verdictTopic;
+    if (verdictTopic !== undefined) return { topic: verdictTopic };
     // etcd lists the member, but k0s is not installed on its host.
-    if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return "member-on-wiped-host";
+    if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return { topic: "member-on-wiped-host" };
     // k0s is installed on the host, but etcd does not list it.
-    if (verdict === "VerdictClean" && scenario >= 2 && scenario <= 4) return "removed-out-of-band";
-    return "broken-installation";
+    if (verdict === "VerdictClean" && scenario >= 2 && scenario <= 4) return { topic: "removed-out-of-band" };
+    return { topic: "broken-installation" };
 }
 
 /**

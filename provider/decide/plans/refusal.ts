@@ -1,6 +1,5 @@
+import { type Classification, classify, type Concern } from "../../basics/concerns";
 import { adviceText, type Diagnosis, type ErrorDetails, nothingChangedNote, RefusedError } from "../../basics/errors";
-import type { Topic } from "../../basics/topics";
-import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import type { Drift } from "../../model/drift";
 
@@ -34,6 +33,8 @@ export interface Refusal extends Diagnosis, Pick<ErrorDetails, "matrixCell"> {
     readonly begun?: boolean;
     /** `advice` already says whether anything was changed, so the error omits the standard note about that. */
     readonly adviceStatesEffect?: true;
+    /** The upgrade or the maintenance itself is refused, as opposed to the rest of the update. */
+    readonly refusesTurn?: true;
     /** See `ErrorDetails.followsFailure`. */
     readonly followsFailure?: true;
 }
@@ -52,9 +53,14 @@ export function refuseAfterOtherFailure(what: string): Refusal {
     };
 }
 
-/** `what` states the problem, `evidence` lists supporting details, and `topic` names a section of the runbook. */
-export function refuse(what: string, evidence: readonly string[], topic?: Topic, shouldRecheck = false): Refusal {
-    return { kind: "refuse", what, evidence, shouldRecheck, ...omitUndefined({ topic }) };
+/** `what` states the problem, `evidence` lists supporting details, and `about` is a concern or a runbook section. */
+export function refuse(
+    what: string,
+    evidence: readonly string[],
+    about?: Concern | Classification,
+    shouldRecheck = false,
+): Refusal {
+    return { kind: "refuse", what, evidence, shouldRecheck, ...classify(about) };
 }
 
 export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
@@ -76,7 +82,6 @@ export function toRefusedError(refusal: Refusal, host: string | undefined, kind?
         stage = "planning the operation",
         what,
         evidence,
-        topic,
         advice,
         begun = false,
         adviceStatesEffect,
@@ -85,7 +90,7 @@ export function toRefusedError(refusal: Refusal, host: string | undefined, kind?
     } = refusal;
     const effect = adviceStatesEffect === true ? undefined : nothingChangedNote(begun);
     return new RefusedError(
-        { stage, host, what, evidence, advice: [effect, advice], topic, matrixCell, followsFailure },
+        { stage, host, what, evidence, advice: [effect, advice], ...classify(refusal), matrixCell, followsFailure },
         kind,
     );
 }

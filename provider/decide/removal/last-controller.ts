@@ -105,5 +105,5 @@ function refuseOtherCluster(host: HostFacts, expectedCluster: Pick<ClusterPins, 
     // "same-cluster": the host has the destroyed cluster's CA. "none": the host has no CA.
     if (clusterMatch === "same-cluster" || clusterMatch === "none") return undefined;
     const problem = clusterMatch === "other-cluster" ? "belongs to another cluster" : "holds a CA that cannot be read";
-    return refuse(`the host ${problem}: it is not reset`, [], "foreign-cluster");
+    return refuse(`the host ${problem}: it is not reset`, [], { concern: "unfit-host", topic: "foreign-cluster" });
 }

@@ -39,7 +39,7 @@ export function refuseLateRemovals(
     const what = "the workers cannot move to a new minor version while an older controller is running";
     return {
         ...refuse(what, [lateRemoval], "upgrade-refused"),
-        stage: PLANNING_UPGRADE,
+        ...PLANNING_UPGRADE,
         advice: "Apply the change of `hosts` with the previous `k0s.version` first, then change the version in a second `pulumi up`.",
     };
 }

@@ -32,6 +32,7 @@ import { runningNodeRemovalOrder } from "../tables/matrix-steps";
 import { type RemovalOutline, buildRemovePlan } from "./removal-outline";
 import { checkOwnershipForRemoval } from "./removal-ownership";
 import {
+    classifyCell,
     describeMemberHealth,
     describeRefusedCell,
     interruptedMembershipChange,
@@ -42,7 +43,6 @@ import {
     refuseUnlistedMember,
     refuseWrongHost,
     toMemberRemoval,
-    runbookTopicForCell,
     verdictOf,
     wasMemberBeforeOperation,
 } from "../plans/plan-common";
@@ -201,7 +201,7 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
     // The host would keep running k0s without its member, and could not join again.
     if (host !== undefined && state !== undefined && findStoredMember(host, state, cluster)?.health === "healthy") {
         const what = "the host runs this node's healthy etcd member, but its machine ID differs from the one in state";
-        return { ...refuse(what, [], "other-machine"), advice: READOPT_ADVICE };
+        return { ...refuse(what, [], { topic: "other-machine" }), advice: READOPT_ADVICE };
     }
     // Another machine may have the address now, and its facts do not apply to the original node.
     const clusterOnly = { ...situation, host: undefined };
@@ -307,12 +307,7 @@ function chooseClusterOnlyOutline(
         return { ...planOutline, steps, ...(record && { resumedOperation: record }) };
     }
     const { what, evidence } = describeRefusedCell(cell, "its machine is unavailable");
-    return refuse(
-        what,
-        [...verdict.evidence, ...evidence],
-        runbookTopicForCell(cell),
-        verdict.isTransientState === true,
-    );
+    return refuse(what, [...verdict.evidence, ...evidence], classifyCell(cell), verdict.isTransientState === true);
 }
 
 function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {

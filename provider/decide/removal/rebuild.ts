@@ -65,7 +65,7 @@ function refuseCustomEtcdDir({
     const customDirReason = describeCustomEtcdDir(host.data);
     if (customDirReason === undefined) return undefined;
     return {
-        ...refuse(`it cannot be rebuilt: ${customDirReason}`, [], "broken-installation"),
+        ...refuse(`it cannot be rebuilt: ${customDirReason}`, [], { topic: "broken-installation" }),
         advice: adviceText([
             "Start k0s manually (`systemctl start k0scontroller`) only if it still has its etcd database " +
                 "(member/snap/db in that directory); it then resumes as the same etcd member.",

@@ -50,14 +50,14 @@ export function planLoneStart(
 
 /**
  * True if a delete may reset the controller even though `planLoneStart` refused to start it. The reset destroys the
- * cluster, so the user must opt in with both inputs (safety.md 24). The refusal's `topic` (its runbook section) must be
+ * cluster, so the user must opt in with both inputs (safety.md 24). The refusal's concern must be
  * "lone-controller", which means that the controller cannot be started safely.
  */
-export function mayResetWithoutStart({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
-    return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
+export function mayResetWithoutStart({ onLastController, onUnreachable }: NodeInputs, { concern }: Refusal): boolean {
+    return concern === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }
 
-/** The controller probably only lacks quorum. The topic "quorum" keeps `mayResetWithoutStart` from allowing a reset. */
+/** The controller probably only lacks quorum. The concern "quorum" keeps `mayResetWithoutStart` from allowing a reset. */
 function refuseWithoutQuorum(reason: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +

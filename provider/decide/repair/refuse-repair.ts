@@ -1,4 +1,5 @@
 /** The refusals of an update whose node only an administrator can repair. */
+import { classify } from "../../basics/concerns";
 import { adviceText, nothingChangedNote, withoutLocation } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { otherDrift } from "../../model/drift";
@@ -27,12 +28,10 @@ export function unreachableHostAdvice(host: string): string {
     return `Run again once SSH works.\n${replaceDeadMachineAdvice("this node's machine", [host])}`;
 }
 
-export function refuseRepair(
-    facts: Facts,
-    { drift, topic, advice = "", shouldRecheck, recheckSeconds }: FailedRepair,
-): Refusal {
+export function refuseRepair(facts: Facts, repair: FailedRepair): Refusal {
+    const { drift, advice = "", shouldRecheck, recheckSeconds } = repair;
     return {
-        ...refuse(summarizeDrift(drift), [], topic, shouldRecheck),
+        ...refuse(summarizeDrift(drift), [], repair, shouldRecheck),
         stage: "repairing",
         advice: adviceText([
             `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect}`,
@@ -76,6 +75,6 @@ export function refuseOtherHostKey(facts: Facts): Refusal {
         adviceStatesEffect: true,
         ...(isFinal
             ? { failsWithoutWaiting: true }
-            : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, topic: "living-node" }),
+            : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, ...classify("living-node") }),
     };
 }

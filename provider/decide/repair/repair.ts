@@ -15,6 +15,7 @@
  * - `rebuild`: remove the node from the cluster, and join it again.
  * - `fail`: the user must repair the node. `topic` names the runbook section that explains how.
  */
+import { type Classification, classify } from "../../basics/concerns";
 import { shortList } from "../../basics/text";
 import { findMemberByAddress, haveCommonAddress, serverOfUrl } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
@@ -104,7 +105,7 @@ function selectRepairFromTable(
     situation: RepairSituation,
     scenario: Scenario,
     verdict: VerdictReport | undefined,
-): Pick<Repair, "drift" | "action" | "uncordon" | "topic"> {
+): Pick<Repair, "drift" | "action" | "uncordon" | keyof Classification> {
     const kind = nodeKindOf(situation.role);
     const { owner, host } = situation;
     const record = interruptedMembershipChange({ ...situation, inputs: { owner, host: host.address } });
@@ -124,8 +125,12 @@ function selectRepairFromTable(
         };
     }
     const action = drift.length === 0 ? "nothing" : resolveRepairAction(situation, row, verdict, kind);
-    const { topic = "broken-installation" } = row;
-    return { drift, action, uncordon: false, ...(action === "fail" ? { topic } : {}) };
+    return {
+        drift,
+        action,
+        uncordon: false,
+        ...(action === "fail" ? { topic: "broken-installation", ...classify(row) } : {}),
+    };
 }
 
 /**

@@ -61,7 +61,7 @@ export function planReplacedMachineRepair(
     if (!isBlank) {
         const isCopyOfDisk = host.marker !== undefined && host.marker.token === state.token;
         return {
-            ...unrepairableDrift([MACHINE_ID_DRIFT], "unknown-state"),
+            ...unrepairableDrift([MACHINE_ID_DRIFT], { topic: "unknown-state" }),
             ...(isCopyOfDisk && { advice: READOPT_ADVICE }),
         };
     }
@@ -84,7 +84,7 @@ export function planReplacedMachineRepair(
     // An interrupted operation of this resource explains a membership state that the table would otherwise reject.
     if (row.action === "rebuild" || wasInterrupted) return { ...baseRepair, action: "rebuild" };
     return {
-        ...unrepairableDrift([MACHINE_ID_DRIFT, ...etcdDrift(verdict.verdict)], row.topic),
+        ...unrepairableDrift([MACHINE_ID_DRIFT, ...etcdDrift(verdict.verdict)], row),
         shouldRecheck: baseRepair.shouldRecheck,
     };
 }

@@ -19,7 +19,7 @@ import { ownershipMarkerOf } from "../identity/identity";
 import { type NodeInCluster, unfinishedUpdatesOnNode } from "./unfinished-update";
 import { type Refusal, refuse } from "../plans/refusal";
 
-export const PLANNING_MAINTENANCE = "planning the maintenance";
+export const PLANNING_MAINTENANCE = { stage: "planning the maintenance", refusesTurn: true } as const;
 
 /** How many completed `maintenance.id` values the host's marker file keeps. */
 const MAX_COMPLETED_IDS = 20;

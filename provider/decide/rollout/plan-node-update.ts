@@ -152,10 +152,10 @@ function refuseDisruption(
 ): Refusal | undefined {
     const { host, nodeName, changes, repair, rollback } = situation;
     const renameRefusal = refuseRestartIfRenamed(host, nodeName);
-    if (upgrade?.restart === true && renameRefusal !== undefined) return { ...renameRefusal, stage: PLANNING_UPGRADE };
+    if (upgrade?.restart === true && renameRefusal !== undefined) return { ...renameRefusal, ...PLANNING_UPGRADE };
     if (isDisruptive(maintenance)) {
         const refusal = renameRefusal ?? refuseUnverifiableReboot(situation);
-        return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
+        return refusal && { ...refusal, ...PLANNING_MAINTENANCE };
     }
     // `staleApiServer` is set if the kubelet must switch to another API server, which also restarts k0s.
     const restartsK0s = changes.restart || rollback !== undefined || repair.staleApiServer !== undefined;

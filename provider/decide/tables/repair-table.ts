@@ -11,17 +11,16 @@
  *
  * `INCONSISTENT_ETCD_ROWS` describes the other verdicts.
  */
+import { type Classification } from "../../basics/concerns";
 import type { RepairAction } from "./repair-actions";
 import type { NodeKind } from "../../model/inputs";
 import type { Verdict } from "./verdicts";
 import type { Scenario } from "./matrix-steps";
 import type { Topic } from "../../basics/topics";
 
-export interface RepairRow {
+export interface RepairRow extends Classification {
     readonly description: string;
     readonly action: Exclude<RepairAction, "adopt" | "finish">;
-    /** The runbook section, if the action is `fail`. */
-    readonly topic?: Topic;
 }
 
 export interface RepairRows {
@@ -43,7 +42,7 @@ const START: RepairRow = {
     description: "start the service, wait until it answers; without a service or a controller's database: rebuild",
     action: "start",
 };
-const FOREIGN_CLUSTER = fail("it belongs to another cluster", "foreign-cluster");
+const FOREIGN_CLUSTER = { ...fail("it belongs to another cluster", "foreign-cluster"), concern: "unfit-host" } as const;
 const UNKNOWN_STATE = fail("k0s without a cluster's CA: not known what it is", "unknown-state");
 
 /**
@@ -60,7 +59,10 @@ const INCONSISTENT_ETCD_ROWS = {
 } as const;
 
 /** If another client has asked a live controller to leave etcd, the update fails instead of revoking the request. */
-const LEAVE_REQUESTED = fail("somebody asked it to leave etcd", "leave-in-progress");
+const LEAVE_REQUESTED = {
+    ...fail("somebody asked it to leave etcd", "leave-in-progress"),
+    concern: "concurrent-change",
+} as const;
 
 /** k0s is not installed: any leftover etcd member and EtcdMember are removed, and the host joins as a new member. */
 const NOT_INSTALLED_ROWS: RepairRows["controller"] = {

@@ -23,7 +23,7 @@ export function decideAdd(facts: Facts): AddPlanWithHost | Refusal {
         if (host === undefined) return refuseUnreachableHost(facts);
         const plan = refuseCopyOfLiveNode(facts, host) ?? planAdd({ ...toMatrixSituation(facts), host });
         if (isRefusal(plan)) {
-            if (plan.topic !== "other-owner") return plan;
+            if (plan.concern !== "other-owner") return plan;
             // Another resource owns the node. Replace the advice if a Pulumi alias cannot link the two resources.
             return { ...plan, ...omitUndefined({ advice: adviceIfAliasImpossible(facts) }) };
         }

@@ -3,6 +3,7 @@
  * Pulumi run. A pure `decide` function then turns the facts into a `Plan` to execute, or into a `Refusal` that explains
  * why the operation must not proceed. This file has the types and wrappers that those functions share.
  */
+import { isAbout } from "../../basics/concerns";
 import { withoutLocation } from "../../basics/errors";
 import type { ClusterFacts } from "../../model/cluster";
 import type { ActualValues } from "../../model/settings/declared-values";
@@ -198,10 +199,9 @@ export function decideWithoutDeadNodes<P extends Plan>(
         // A dead node that could not be removed may be the cause, so add advice about that node. A refusal with
         // `failsWithoutWaiting` has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
-            plan.failsWithoutWaiting !== true && ["quorum", "name-taken", "ghost-member"].includes(plan.topic ?? "");
+            plan.failsWithoutWaiting !== true && isAbout(plan, "quorum", "name-taken", "ghost-member");
         const displacedRefusal = refuseDisplacedNode(replacement, blocking);
-        if (displacedRefusal !== undefined && ["wrong-role", "other-owner"].includes(plan.topic ?? ""))
-            return displacedRefusal;
+        if (displacedRefusal !== undefined && isAbout(plan, "wrong-role", "other-owner")) return displacedRefusal;
         return mayBeCausedByDeadNode
             ? withPredecessorAdvice(plan, replacement, cluster, blocking, attemptedHosts)
             : plan;

@@ -105,7 +105,6 @@ export function decideRemovalIfDead(observed: Facts, deadNode: DepartingNode): R
     const { livenessState, why } = statusOf(deadNode, facts.cluster);
     if (livenessState === "dead") return decideRemoveFromCluster(facts, deadNode.isGhost);
     return {
-        // "living-node" is the runbook section.
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node"),
         shouldRecheck: true,
         recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,

@@ -66,7 +66,7 @@ function isSameMinor(version: string, other: string): boolean {
 
 export function refuseRollback({ from, to }: VersionChange, reason: string): Refusal {
     return {
-        ...refuse(`${reason}, so its data may be unreadable for ${to}`, [], "upgrade-failed"),
+        ...refuse(`${reason}, so its data may be unreadable for ${to}`, [], { topic: "upgrade-failed" }),
         stage: "rolling back the upgrade",
         advice: `Set \`k0s.version\` to ${from} again, fix the cause and run \`pulumi up\`; or replace the node.`,
     };

@@ -38,7 +38,7 @@ export interface Upgrade extends VersionChange {
     readonly isFirstController: boolean;
 }
 
-export const PLANNING_UPGRADE = "planning the upgrade";
+export const PLANNING_UPGRADE = { stage: "planning the upgrade", refusesTurn: true } as const;
 
 /** Minor versions that a kubelet may be behind the API server. */
 const MAX_KUBELET_SKEW = 3;
@@ -51,7 +51,7 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (from === undefined || binary === undefined || !isUpgradeDue(situation, from)) return undefined;
     const problem = upgradeProblem(situation, from);
-    if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: PLANNING_UPGRADE };
+    if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), ...PLANNING_UPGRADE };
     const isFirstController = inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to);
     return { kind: "upgrade", from, to, binary, restart: runningVersion !== to, isFirstController };
 }

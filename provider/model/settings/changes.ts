@@ -167,6 +167,6 @@ export function refuseFixedSettings(
         what: `${formatList(refused.map(({ name }) => name))} cannot be changed in a running cluster`,
         evidence: refused.map(({ name, note = "" }) => `${name}: ${note}`),
         advice: ["Give it the value that the cluster has.", allowSettingsAdvice("For a planned migration", names)],
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     };
 }

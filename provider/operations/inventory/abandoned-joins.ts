@@ -2,6 +2,7 @@
  * Pulumi does not know an abandoned join, but may terminate its machine at the end of a successful run. So the run's
  * first operation removes the node, and the run fails if the node stays (safety.md 41).
  */
+import { isAbout } from "../../basics/concerns";
 import { formatMessage } from "../../basics/message";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
@@ -30,12 +31,7 @@ import { mayBeServing } from "../../decide/dead-nodes/dead-nodes";
 const PROGRAM_SECONDS = 30;
 const PROGRAM_POLL_MS = 500;
 /** The refusals that a join or a repair of the same run may resolve. */
-const RESOLVABLE_TOPICS: readonly (string | undefined)[] = [
-    "workloads",
-    "quorum",
-    "unhealthy-bystander",
-    "stranded-workers",
-];
+const RESOLVABLE = ["workloads", "quorum", "unhealthy-bystander", "stranded-workers"] as const;
 
 /** The `runsFirst` of the tasks that Pulumi's calls start. */
 export async function removeAbandonedFirst(session: Session, action: Action): Promise<RetryRequest | undefined> {
@@ -57,7 +53,7 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
         const failure = await removeAll(run, joins, inputs, { retries: action === "remove" });
         if (failure === undefined) return;
         const { error } = failure;
-        const isResolvable = isFailure(error, REFUSAL) && RESOLVABLE_TOPICS.includes(error.topic);
+        const isResolvable = isFailure(error, REFUSAL) && isAbout(error, ...RESOLVABLE);
         if (erasesHealthyNode || (changesVoters && !isResolvable)) throw error;
     };
     return { retryReason: "others-first", beforeRetry: () => run.inFlight.untracked(node, settle) };

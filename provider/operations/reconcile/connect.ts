@@ -52,7 +52,7 @@ export async function connectOrRequestRetry<T>(
         // The rollback of a change that has caused an outage must not wait for the end of that outage.
         return await (purpose === "read" ? open() : withoutWaiting(() => openAfterWriteOutage(node, open)));
     } catch (error) {
-        if (!isFailure(error) || isFailure(error, "invalid-input") || error.topic === "k0s-settings") throw error;
+        if (!isFailure(error) || isFailure(error, "invalid-input") || error.concern === "k0s-settings") throw error;
         // While a cluster grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd
         // voter. So retry if this Pulumi run has planned the join of another controller. Each planned join registers
         // ("claims") its machine in `run.inFlight`.

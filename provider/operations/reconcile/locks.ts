@@ -8,6 +8,7 @@
  * 2. a slot of the worker pool (`maxUnavailable`);
  * 3. a drain slot (`drain.concurrency`).
  */
+import { isAbout } from "../../basics/concerns";
 import { clearSnapshotCache } from "../../cluster/snapshot-cache";
 import type { Refusal } from "../../decide/plans/refusal";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../../lock";
@@ -121,8 +122,7 @@ export async function shouldReplanUnderLock(
     refusal: Refusal,
     wasLocked: boolean,
 ): Promise<boolean> {
-    const isAboutMembers = refusal.topic === "quorum" || refusal.topic === "ghost-member";
-    if (!isAboutMembers || refusal.failsWithoutWaiting === true) return false;
+    if (!isAbout(refusal, "quorum", "ghost-member") || refusal.failsWithoutWaiting === true) return false;
     if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);
     return true;

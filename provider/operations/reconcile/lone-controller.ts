@@ -1,5 +1,5 @@
+import { classify } from "../../basics/concerns";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
-import { omitUndefined } from "../../basics/omit-undefined";
 import { type MkeError, recover, RefusedError } from "../../basics/errors";
 import { repairAdviceOf } from "../../cluster/no-helper";
 import { isUnusable } from "../../cluster/unusable-helper";
@@ -40,7 +40,7 @@ export async function recoverLoneController<T>(
             ...error.details,
             what: `${error.details.what}; it is not started: ${plan.what}`,
             ...(plan.advice !== undefined && { advice: plan.advice, timeoutsToRaise: [] }),
-            ...omitUndefined({ topic: plan.topic }),
+            ...classify(plan),
         });
         if (abandon === undefined || !mayResetWithoutStart(node.inputs, plan)) throw refusal;
         return { done: await abandon(refusal) };

@@ -60,6 +60,6 @@ export function deferredError(node: NodeOutputs, deferredNode: string): RefusedE
             `Fix the cause that the warning names, then run ${recoveryCommand(node)}.`,
             "To update another node first, add `--target`.",
         ],
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }

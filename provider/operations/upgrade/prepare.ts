@@ -5,9 +5,7 @@
  *
  * An "ordinary update" below is an update that applies other inputs and repairs drift, without upgrade or maintenance.
  */
-import { PLANNING_MAINTENANCE } from "../../decide/rollout/plan-maintenance";
 import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
-import { PLANNING_UPGRADE } from "../../decide/upgrade/plan-upgrade";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideUpdate, type UpdatePlan } from "../../decide/tasks/update";
@@ -73,8 +71,7 @@ async function checkAndStage(
     const hold = isFollower ? await findFollowerHold(session, facts) : undefined;
     if (hold !== undefined) return { done: hold };
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
-    if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
-        return { refused: plan };
+    if (plan.kind === "refuse" && plan.refusesTurn === true) return { refused: plan };
     if (plan.kind !== "update-in-place" || !hasUpgradeOrMaintenance(plan))
         return { done: { kind: "nothing-to-prepare", version: facts.host?.binary?.version } };
     const round = { session, facts, plan, held: NO_LOCK };

@@ -56,7 +56,7 @@ export async function checkRemainingHosts(
         const due = await findDueNode(session, node, upgrade);
         if (due === undefined) return;
         await recover(checkHost(session, node, due, getSource), "any", (error) => {
-            if (error.topic === "upgrade-refused") throw due.previous ? error : error.withAddedAdvice(UNSEEN_ADVICE);
+            if (error.concern === "upgrade-refused") throw due.previous ? error : error.withAddedAdvice(UNSEEN_ADVICE);
             logOf(due.inputs).line(`not checked before the controllers' upgrade: ${reasonOf(error)}`);
         });
     };

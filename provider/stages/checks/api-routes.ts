@@ -54,7 +54,7 @@ export const requireRoute = stage(
                 what: "it stays in the cluster, because clients would lose their route to the API",
                 evidence: loss.what,
                 advice: [nothingChangedNote(wasAlreadyChanged), loss.advice, ACCEPT_ADVICE, ...storeAdvice],
-                topic: "stranded-workers",
+                concern: "stranded-workers",
             });
         };
         return stageValue(await waitFor({ stage: STAGE, deadline, poll, interval: 5000, isReversible: true }));

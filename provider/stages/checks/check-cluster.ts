@@ -6,11 +6,11 @@
  * `operation.clusterFacts` is the snapshot from which the operation was planned.
  */
 import {
+    classifyProblems,
     collectAdvice,
     clusterProblems,
     type HealthExemptions,
     type Problem,
-    firstRunbookTopic,
     withNodeTolerance,
 } from "../../decide/health/cluster-health";
 import { refuseUnhealthyCluster } from "../../decide/plans/initial-checks";
@@ -244,13 +244,13 @@ function unhealthyClusterError(
         host: cluster.helperController.address,
         what: describeProblems(problems),
         advice: [advice, ...collectAdvice(problems)],
-        topic: firstRunbookTopic(problems),
+        ...classifyProblems(problems),
         isTransient: persistentProblemsOf(assumeRecovery(facts) ?? facts).length === 0,
     });
 }
 
 function toPendingResult(problems: readonly Problem[]): PollResult<never> {
-    return { pendingReason: describeProblems(problems), topic: firstRunbookTopic(problems) };
+    return { pendingReason: describeProblems(problems), ...classifyProblems(problems) };
 }
 
 function describeProblems(problems: readonly Problem[]): string {

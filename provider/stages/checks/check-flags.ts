@@ -25,7 +25,7 @@ export const checkFlags = onlyIf(
             host: inputs.host,
             what: `k0s rejects \`installFlags\`: ${redactUserValues(error, inputs)}`,
             advice: `\`k0s install ${kind} --help\` lists the flags.`,
-            topic: "k0s-settings",
+            concern: "k0s-settings",
         });
     }),
 );

@@ -259,7 +259,7 @@ function externalAddressError(
             // If the program no longer declares the node or its component, the settings come from the Pulumi state.
             ...(operation.handover?.isStillDeclared === false ? [STORE_SETTING_ADVICE] : []),
         ],
-        topic: "stranded-workers",
+        concern: "stranded-workers",
     });
 }
 

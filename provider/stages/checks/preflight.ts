@@ -57,6 +57,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         const isHostAtFault = controller === undefined || problems.length > 1;
         throw hostRefusal(operation, {
             stage: "pre-flight",
+            concern: "requirements",
             host: host.address,
             what: formatProblems(problems),
             advice: [

@@ -106,7 +106,7 @@ function requireQuorum(
                 decision.advice,
                 "Then run again.",
             ]),
-            topic: "quorum",
+            concern: "quorum",
             isTransient: recovered !== undefined && decide(recovered)?.ok === true,
         });
     };

@@ -24,6 +24,7 @@ export async function verifySameEtcdCluster(operation: HostOperation): Promise<v
             "If its data is not needed, stop k0s there (`systemctl stop k0scontroller`) and run again, which " +
                 "resets the host and erases that data.",
         ]),
+        concern: "unfit-host",
         topic: "second-cluster",
     });
 }

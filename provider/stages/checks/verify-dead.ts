@@ -39,6 +39,6 @@ function notDeadError(host: string, what: string): RefusedError {
         host,
         what,
         advice: "Its etcd member was not removed. Repair the machine or power it off, then run `pulumi up` again.",
-        topic: "living-node",
+        concern: "living-node",
     });
 }

@@ -147,7 +147,7 @@ function refuseInvalidFile(operation: HostOperation, { path, text, flags }: File
                 "Correct the file in `files`, or on each controller if it was written or edited there.",
                 "`head -c 32 /dev/urandom | base64` prints a valid secret.",
             ].join(" "),
-            topic: "k0s-settings",
+            concern: "k0s-settings",
         });
     const unknown = listUnknownProviders(file);
     if (unknown.length > 0)
@@ -199,7 +199,7 @@ async function refuseDroppedKeys(
         what: `${path === "" ? "a k0s.yaml without encryption" : path} would make stored objects unreadable`,
         evidence: dropped.map(describeDroppedKey),
         advice: adviseOnDroppedKeys(dropped, uninspected),
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }
 

@@ -44,7 +44,7 @@ export async function requireNoFixedEdit(
         what: "k0s would not come back as it was",
         evidence: names.map(describeEdit),
         advice: [`Restore the value from ${RUNTIME_CONFIG}.`, allowSettingsAdvice("For a planned migration", names)],
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }
 

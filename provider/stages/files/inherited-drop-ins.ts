@@ -1,3 +1,4 @@
+import { classify } from "../../basics/concerns";
 import { parseRegistrySettings } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
@@ -28,10 +29,10 @@ export const checkInheritedDropIns = onlyIf(
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, join: Join, deadline: Deadline) => {
         const { target, cluster, inputs } = operation;
         const k0s = { version: join.version, flags: inputs.installFlags };
-        const topic = join.isUpgrade ? "upgrade-refused" : "configuration-files";
+        const about = classify(join.isUpgrade ? "upgrade-refused" : { topic: "configuration-files" });
         const refusalError = (what: string, fix: string): RefusedError => {
             const advice = [nothingChangedNote(operation.wasAlreadyChanged), fix];
-            return new RefusedError({ stage: STAGE, host: target.address, what, advice, topic });
+            return new RefusedError({ stage: STAGE, host: target.address, what, advice, ...about });
         };
         const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
         const copies = await readCopiedDropIns(operation, listOnHelper(operation), deadline);

@@ -59,7 +59,8 @@ export function checkContainerPolicy(operation: InstallContext): void {
     if (!canLabel(operation) || operation.hostFacts.lacksContainerPolicy !== true) return;
     const what = "SELinux is enabled, but the host lacks the package container-selinux, whose labels k0s requires";
     const advice = "Install it in the image, the user data or `hooks.beforeAdd`.";
-    if (!hasHook(operation, "beforeAdd")) throw hostRefusal(operation, { stage: "pre-flight", what, advice });
+    if (!hasHook(operation, "beforeAdd"))
+        throw hostRefusal(operation, { stage: "pre-flight", concern: "requirements", what, advice });
     operation.log.warn(`${what}. The join fails unless \`hooks.beforeAdd\` installs it.`);
 }
 

@@ -325,7 +325,7 @@ function watchCluster(
         const isFailing = !isRecovery && Object.keys(findHarm(failingChecks(harm), trial.inherited)).length > 0;
         outage = isFailing ? (outage ?? Deadline.after(OUTAGE_LIMIT)) : undefined;
         if (outage?.expired === true)
-            throw new CommandError({ stage: STAGE, host: target.address, what, topic: "k0s-settings" });
+            throw new CommandError({ stage: STAGE, host: target.address, what, concern: "k0s-settings" });
         const hasLeader = `Lease/${LEADER_LEASE}` in observed.leases;
         settling = what === "" ? (settling ?? Deadline.after(hasLeader ? SETTLE_TIME : 0)) : undefined;
         if (settling === undefined) return { pendingReason: what };
@@ -339,7 +339,7 @@ function watchCluster(
         poll,
         interval: 500,
         maxInterval: POLL_INTERVAL,
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }
 

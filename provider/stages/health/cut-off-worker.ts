@@ -73,7 +73,7 @@ const waitForPodTraffic = loggedStage(
             };
             const wait = { stage: STAGE, host: inputs.host, deadline, interval: 2000, maxInterval: 5000 };
             // Ctrl-C leaves the worker as a timeout does: cordoned, for the next run to test.
-            return waitFor({ ...wait, advice, topic: "system-pods", poll, isReversible: true });
+            return waitFor({ ...wait, advice, concern: "system-pods", poll, isReversible: true });
         });
     },
     { retriesApi: true },

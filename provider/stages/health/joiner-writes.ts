@@ -23,7 +23,7 @@ export async function requireJoinerWrites(joiner: HostOperation): Promise<void> 
                 host: target.address,
                 what: `its settings make it reject writes: ${attempt.reason}`,
                 advice: "Correct its `k0sConfig`, `installFlags` or `environment`, and run `pulumi up`.",
-                topic: "k0s-settings",
+                concern: "k0s-settings",
             });
         await sleep(TEST_INTERVAL);
     }

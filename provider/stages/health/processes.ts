@@ -68,7 +68,7 @@ async function failingProcessError(
             "Correct its arguments in `k0sConfig`; set one to `null` to remove it from k0s.yaml.",
             acceptNodeAdvice(nodeName),
         ],
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }
 

@@ -152,7 +152,7 @@ function successorNotReadyError(
             `Fix ${nameList} and run \`pulumi up --refresh\`, or revert the change.`,
             overrideAdvice(operation, `To accept ${nameList} regardless`, unreadySuccessors),
         ],
-        topic: "system-pods",
+        concern: "system-pods",
     });
 }
 

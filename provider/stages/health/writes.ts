@@ -48,7 +48,7 @@ export function outageError(
         host: target.address,
         what: `the controller no longer ${isUnreadable ? "reads Secrets" : "accepts writes"}: ${reason}`,
         evidence: evidence.join("\n") || output,
-        topic: "k0s-settings",
+        concern: "k0s-settings",
     });
 }
 

@@ -34,6 +34,7 @@ export const verifyEtcdCluster = stage(
                     `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ` +
                         `${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
                 ].join("\n"),
+                concern: "unfit-host",
                 topic: "second-cluster",
             });
         }
@@ -80,6 +81,7 @@ export const waitForApi = stage(
                 stage: "waiting for the API server",
                 host: target.address,
                 what: `its API server belongs to cluster ${actualClusterId}, not ${cluster.helperControllerFacts.clusterId}`,
+                concern: "unfit-host",
                 topic: "second-cluster",
             });
         }

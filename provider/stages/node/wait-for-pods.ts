@@ -10,6 +10,7 @@
  *
  * An "add-on" is a DaemonSet that is not an essential component, such as a CSI driver.
  */
+import { type Concern } from "../../basics/concerns";
 import { type Deadline, throttled, waitFor } from "../../basics/deadline";
 import { formatMessage } from "../../basics/message";
 import { shortList } from "../../basics/text";
@@ -30,7 +31,6 @@ import {
     POD_CHECK_PREFIX,
 } from "../../model/checks/health";
 import { redactToSingleLine } from "../../model/options/secrets";
-import type { Topic } from "../../basics/topics";
 import { isDefaultDenyNetwork } from "../health/default-deny";
 import {
     mayRecoverAfterUpdate,
@@ -211,20 +211,17 @@ async function waitForTraffic(
     });
 }
 
-/**
- * Returns a poll result that continues the wait, or undefined if no check is unmet. `pendingReason` describes the unmet
- * checks, and `topic` names the runbook section for a timeout.
- */
+/** Returns a poll result that continues the wait, or undefined if no check is unmet. */
 function describeUnmetChecks(
     expected: NodeHealth,
     health: NodeHealth,
     { required }: PodWaitOptions,
-): { pendingReason: string; topic: Topic } | undefined {
+): { pendingReason: string; concern: Concern } | undefined {
     const reasons = collectReasons({
         ...failingChecks(findRegressions(expected, health)),
         ...findRegressions(required ?? {}, health),
     });
-    return reasons.length === 0 ? undefined : { pendingReason: shortList(reasons), topic: "system-pods" };
+    return reasons.length === 0 ? undefined : { pendingReason: shortList(reasons), concern: "system-pods" };
 }
 
 function collectHealthWarnings(

@@ -30,7 +30,7 @@ export async function protectLaterEdits(host: HostContext, point: RestorePoint):
                 host: host.inputs.host,
                 what: `${path} was edited after the change, so no file was restored`,
                 advice: "If writes still fail, undo the change on the host, restart k0s there, and run `pulumi up`.",
-                topic: "k0s-settings",
+                concern: "k0s-settings",
             });
     }
     for (const path of unverified) await preserveConfig(host, path, commandDeadline(), posix.basename(path));

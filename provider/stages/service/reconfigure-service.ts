@@ -3,6 +3,7 @@
  * and restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are
  * restored.
  */
+import { type Classification } from "../../basics/concerns";
 import { PORTS } from "../../adapters/k0s/paths";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { findMemberByAddress } from "../../model/addresses";
@@ -13,7 +14,6 @@ import { failsWithRunningEtcd } from "../../decide/settings/write-watch";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { ApiError, recover, RefusedError } from "../../basics/errors";
-import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/controller";
@@ -62,7 +62,7 @@ export const rewriteDynamicConfig = loggedStage(
             throw new ApiError({
                 stage: error.details.stage,
                 what: redactUserValues(error.details.what, inputs),
-                topic: "k0s-settings",
+                concern: "k0s-settings",
             });
         });
     },
@@ -166,7 +166,7 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     const { members } = await requireUnchangedMembership(operation, RESTART_STAGE);
     const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
     const restartCheck = mayRestart(members, member);
-    const refusalError = (what: string, advice: string, topic: Topic): RefusedError => {
+    const refusalError = (what: string, advice: string, about: Classification): RefusedError => {
         const evidence = members.map(describeMemberHealth);
         return new RefusedError({
             stage: RESTART_STAGE,
@@ -174,7 +174,7 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
             what,
             evidence,
             advice,
-            topic,
+            ...about,
         });
     };
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
@@ -183,14 +183,14 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
         throw refusalError(
             describeCustomEtcdDir(data) ?? "its etcd database is missing",
             "k0s was not restarted: it could join as a new member or start a new cluster. Revert the change to its settings.",
-            "broken-installation",
+            { topic: "broken-installation" },
         );
     }
     if (!restartCheck.ok) {
         throw refusalError(
             restartCheck.why,
             "k0s was not restarted. Repair the other controllers first, then run `pulumi up` again.",
-            "quorum",
+            { concern: "quorum" },
         );
     }
     return restartCheck;

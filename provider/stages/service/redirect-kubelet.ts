@@ -91,7 +91,7 @@ async function requireReachable(operation: HostOperation, server: HostPort, dead
         stage: STAGE,
         what: `the cluster's new address ${formatHostPort(server)} reaches no API server from this worker`,
         advice: "Check its DNS record and firewall rules, then run `pulumi up` again.",
-        topic: "stranded-workers",
+        concern: "stranded-workers",
     });
 }
 
@@ -114,6 +114,6 @@ function refusalError({ target, inputs }: HostOperation, oldServer: HostPort, re
             `Or first set \`server:\` in ${inputs.dataDir}/kubelet.conf to a healthy controller, and run ` +
                 "`systemctl restart k0sworker` on the worker.",
         ]),
-        topic: "stranded-workers",
+        concern: "stranded-workers",
     });
 }

@@ -117,7 +117,7 @@ export function handleResetReport(machine: HostContext, stage: string, report: R
 
 function refuseIfBlocked({ inputs }: HostContext, stage: string, report: ResetReport): void {
     const { mounted, unpreservable, preserved } = report;
-    const errorContext = { stage, host: inputs.host, topic: "directories" } as const;
+    const errorContext = { stage, host: inputs.host, concern: "unfit-host", topic: "directories" } as const;
     if (mounted !== undefined) {
         throw new RefusedError({
             ...errorContext,

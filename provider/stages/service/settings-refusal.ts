@@ -11,7 +11,7 @@ export function settingsRefusal(
         stage: "comparing k0s settings",
         host: inputs.host,
         what,
-        topic: "k0s-settings",
+        concern: "k0s-settings",
         ...details,
         advice: [details.advice, nothingChangedNote(wasAlreadyChanged)],
     });

@@ -90,6 +90,6 @@ async function requireQuorumDuringRestart(operation: HostOperation, deadline: De
         what: "etcd would lose its quorum while this controller restarts",
         evidence: facts.members.map(describeMemberHealth),
         advice: "Repair the other controllers first.",
-        topic: "quorum",
+        concern: "quorum",
     });
 }

@@ -1,3 +1,4 @@
+import { classify } from "../../basics/concerns";
 import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
 import { adviceText, CommandError, recover, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
@@ -64,7 +65,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
             stage,
             host: target.address,
             what: appendCause(result.pendingReason, cause.summary, inputs),
-            topic: result.topic,
+            ...classify(result),
             evidence: formatEvidence(cause, inputs),
             advice: currentAdvice(),
         });

@@ -311,7 +311,7 @@ function lackingSettingsError(operation: Operation, stageName: string, verdict: 
     return new RefusedError({
         stage: stageName,
         host: inputs.host,
-        topic: "undeclared-settings",
+        concern: "undeclared-settings",
         what: `it stays in the cluster, because ${subject} what the program does not declare`,
         evidence: describeSettings(lacking),
         advice: [

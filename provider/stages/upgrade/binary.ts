@@ -59,7 +59,7 @@ export const stageUpgradeBinary = loggedStage(
             host: target.address,
             what: `the new binary ${stagedVersion === undefined ? "does not run on this host" : `is k0s ${stagedVersion}`}, expected ${to}`,
             advice: "k0s was not restarted. Set `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact` to a binary of `k0s.version`.",
-            topic: "upgrade-refused",
+            concern: "upgrade-refused",
         });
     },
 );

@@ -1,4 +1,5 @@
 /** Checks, before an upgrade restarts k0s, that the new version can run on the host and with the node's settings. */
+import { classify } from "../../basics/concerns";
 import { formatProblems } from "../../basics/message";
 import type { Host, HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
@@ -76,7 +77,7 @@ export const checkCompatibility = stage(
                 namesDropIn ? CONVERT_DROP_IN_ADVICE : undefined,
                 "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
             ],
-            topic: "upgrade-refused",
+            concern: "upgrade-refused",
         });
     },
 );
@@ -202,7 +203,7 @@ export const validateSettings = stage(
         const plan = edit && (await planReconfigure(edit.operation, edit.previous, deadline));
         if (edit && plan && (plan.unit ?? plan.config)) {
             await recover(validateReconfigure(edit.operation, plan, deadline, stagedBinary), ["refused"], (error) => {
-                throw error.withDetails({ topic: "upgrade-refused" });
+                throw error.withDetails(classify("upgrade-refused"));
             });
             return "accepted with this run's changes";
         }
@@ -217,7 +218,7 @@ export const validateSettings = stage(
             what: `k0s ${to} rejects the node's current flags or configuration`,
             evidence: redactUserValues(output, inputs),
             advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig`, or the host if the program does not set that value, and run `pulumi up` again.",
-            topic: "upgrade-refused",
+            concern: "upgrade-refused",
         });
     },
 );

@@ -58,7 +58,7 @@ export const checkEtcdUpgrade = stage(
                 host: target.address,
                 what: formatProblems(problems),
                 advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. An edited k0s.yaml needs no restart.",
-                topic: "upgrade-refused",
+                concern: "upgrade-refused",
             });
         }
         const uncheckedMembers = clusterFacts.members.filter(

@@ -48,7 +48,7 @@ export const checkRunningImages = onlyIf(
                     nothingChangedNote(operation.wasAlreadyChanged),
                     `List the bundles of both ${from} and ${to} in \`files\`, under different names in ${imagesDirectory(inputs)}.`,
                 ],
-                topic: "upgrade-refused",
+                concern: "upgrade-refused",
             });
         },
     ),

@@ -63,7 +63,7 @@ export async function requireAcceptedHost(
             "k0s was not restarted. Correct the host, and run `pulumi up` again.",
             "If the node works without meeting a requirement, add `--ignore-pre-flight-checks` to its `installFlags`.",
         ],
-        topic: "upgrade-refused",
+        concern: "upgrade-refused",
     });
 }
 

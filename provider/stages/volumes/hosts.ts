@@ -31,7 +31,7 @@ export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, no
         throw new RefusedError({
             stage: "moving volumes",
             what: `this run has no SSH access to Node ${nodeName}`,
-            topic: "workloads",
+            concern: "workloads",
         });
     await volumes.fileSystemOf("/", Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, inputs.timeouts.connect)));
     return volumes;

@@ -1,3 +1,4 @@
+import { classify } from "../../basics/concerns";
 import { bestEffort } from "../../basics/best-effort";
 import { isFailure, type MkeError, REFUSAL, RefusedError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
@@ -25,7 +26,7 @@ export async function blameLostTargets(operation: Operation, error: MkeError): P
         evidence: [error.details.what, error.evidence, evidence],
         advice: adviceFor(operation, found),
         timeoutsToRaise: [],
-        topic: "workloads",
+        ...classify("workloads"),
     });
 }
 

@@ -28,7 +28,13 @@ export async function requireNoRivals(operation: Operation, moves: readonly Move
         const [rival] = await readRivals(operation, { ...move, volumes: arriving }, "target");
         if (rival === undefined) continue;
         const what = `Node ${move.target} ${describeRival(rival)}, which appeared during the move`;
-        throw new RefusedError({ stage, host: operation.inputs.host, what, advice: RIVAL_ADVICE, topic: "workloads" });
+        throw new RefusedError({
+            stage,
+            host: operation.inputs.host,
+            what,
+            advice: RIVAL_ADVICE,
+            concern: "workloads",
+        });
     }
 }
 

@@ -25,7 +25,7 @@ const SWITCH_STAGE = "switching volumes";
 const START_STAGE = "waiting for the moved pods";
 
 function refusal({ inputs }: Operation, what: string): RefusedError {
-    return new RefusedError({ stage: SWITCH_STAGE, host: inputs.host, what, topic: "workloads" });
+    return new RefusedError({ stage: SWITCH_STAGE, host: inputs.host, what, concern: "workloads" });
 }
 
 /** Saves the PersistentVolumes as they are now. */

@@ -21,7 +21,7 @@ export function repeatUntilDone(
         host: nodeName,
         deadline: Deadline.afterSeconds(inputs.timeouts.api, "timeouts.api"),
         isUninterruptible: true,
-        topic: "workloads",
+        concern: "workloads",
         poll: async () => {
             await heldLock.assertHeld();
             const pendingReason = await step();

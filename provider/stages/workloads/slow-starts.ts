@@ -34,7 +34,7 @@ export function waitForDrainedPods<T>(
         if (result.awaitedPods) await allowSlowStarts(operation, options.deadline, result.awaitedPods);
         return options.deadline.expired && result.atTimeout ? result.atTimeout : result;
     };
-    const defaults = { host: operation.nodeName, interval: 1000, isReversible: true, topic: "workloads" } as const;
+    const defaults = { host: operation.nodeName, interval: 1000, isReversible: true, concern: "workloads" } as const;
     return waitFor({ ...defaults, advice: recoveryAdvice(operation), ...options, poll });
 }
 

@@ -90,6 +90,7 @@ describe("role check", () => {
         const verdict = checkRole("worker", blankHost("c3"), { members: [member("c3", { name: "" })] });
         assert.deepEqual(verdict, {
             kind: "refuse",
+            concern: "wrong-role",
             topic: "wrong-role",
             shouldRecheck: false,
             what: "the resource is a worker, the host is not",

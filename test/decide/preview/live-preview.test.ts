@@ -15,22 +15,22 @@ import { address, cluster, member, memberId } from "../build";
 describe("the severity of a refusal in a live preview", () => {
     const earlierSteps = ["c1"];
     const rows: readonly (readonly [Partial<Refusal>, Partial<ForecastContext>, string])[] = [
-        [{ stage: "pre-flight" }, { earlierSteps, isClusterAssumed: true }, "error"],
-        [{ topic: "foreign-cluster" }, { earlierSteps }, "error"],
-        [{ topic: "other-owner" }, { earlierSteps, runsLast: true }, "error"],
-        [{ topic: "wrong-role" }, {}, "error"],
-        [{ topic: "wrong-role" }, { isTentative: true }, "warning"],
-        [{ topic: "foreign-cluster" }, { isClusterAssumed: true }, "open"],
-        [{ topic: "name-taken", shouldRecheck: true }, {}, "open"],
-        [{ topic: "stranded-workers", mayResolveInRun: true }, {}, "open"],
+        [{ concern: "requirements" }, { earlierSteps, isClusterAssumed: true }, "error"],
+        [{ concern: "unfit-host" }, { earlierSteps }, "error"],
+        [{ concern: "other-owner" }, { earlierSteps, runsLast: true }, "error"],
+        [{ concern: "wrong-role" }, {}, "error"],
+        [{ concern: "wrong-role" }, { isTentative: true }, "warning"],
+        [{ concern: "unfit-host" }, { isClusterAssumed: true }, "open"],
+        [{ concern: "name-taken", shouldRecheck: true }, {}, "open"],
+        [{ concern: "stranded-workers", mayResolveInRun: true }, {}, "open"],
         [{ failsWithoutWaiting: true }, { isHostUnreachable: true }, "warning"],
         [{ topic: "broken-installation" }, {}, "error"],
         [{ topic: "broken-installation" }, { earlierSteps }, "open"],
-        [{ topic: "unhealthy-bystander" }, {}, "warning"],
-        [{ topic: "unhealthy-bystander" }, { earlierSteps }, "open"],
-        [{ topic: "unhealthy-bystander" }, { runsLast: true }, "open"],
-        [{ topic: "quorum", failsWithoutWaiting: true }, {}, "error"],
-        [{ topic: "quorum", failsWithoutWaiting: true }, { runsLast: true }, "open"],
+        [{ concern: "unhealthy-bystander" }, {}, "warning"],
+        [{ concern: "unhealthy-bystander" }, { earlierSteps }, "open"],
+        [{ concern: "unhealthy-bystander" }, { runsLast: true }, "open"],
+        [{ concern: "quorum", failsWithoutWaiting: true }, {}, "error"],
+        [{ concern: "quorum", failsWithoutWaiting: true }, { runsLast: true }, "open"],
     ];
     for (const [refusal, circumstances, level] of rows) {
         it(`is ${level} for ${JSON.stringify(refusal)} with ${JSON.stringify(circumstances)}`, () => {
