@@ -32,7 +32,7 @@ describe("a controller with real etcd and API", function () {
                 openHost: () => controllerHost(server),
                 log: silentLog,
             },
-            Deadline.after(20_000),
+            Deadline.after(120_000),
         );
         cleanUps.push(() => cluster.close());
     });
@@ -50,7 +50,7 @@ describe("a controller with real etcd and API", function () {
         await withLock(request(), async (held) => {
             const { lease } = held;
             await held.setLeaseDuration(900);
-            const facts = await readCluster(cluster, { lease }, Deadline.after(10_000));
+            const facts = await readCluster(cluster, { lease }, Deadline.after(120_000));
             assert.deepEqual(
                 facts.members.map(({ id, name, learner, health }) => ({ id, name, learner, health })),
                 [{ id: cluster.helperControllerFacts.memberId, name: "c1", learner: false, health: "healthy" }],

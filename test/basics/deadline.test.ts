@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline, type PollResult, pollInterval, waitFor, type WaitOptions } from "../../provider/basics/deadline";
 import { ConnectionError, LockError, reasonOf, RefusedError, TimeoutError } from "../../provider/basics/errors";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const refused = new ConnectionError({ stage: "asking", what: "connection refused" });
 
@@ -23,6 +24,8 @@ const wait = (poll: WaitOptions<string>["poll"], milliseconds = 60_000): Promise
     waitFor({ stage: "waiting", host: "10.0.0.3", deadline: Deadline.after(milliseconds), interval: 1, poll });
 
 describe("a deadline", () => {
+    useFakeClock();
+
     it("has what is left of its time, and never less than nothing", () => {
         const { remaining } = Deadline.afterSeconds(100);
         assert.ok(remaining > 50_000 && remaining <= 100_000, String(remaining));
@@ -38,6 +41,8 @@ describe("a deadline", () => {
 });
 
 describe("waiting for a state", () => {
+    useFakeClock();
+
     it("ends with what the look that found it answers", async () => {
         const poll = looks({ pendingReason: "not yet" }, { pendingReason: "almost" }, { done: "there" });
         assert.equal(await wait(poll), "there");
@@ -149,6 +154,8 @@ describe("waiting for a state", () => {
 });
 
 describe("the pause between polls", () => {
+    useFakeClock();
+
     it("is a twentieth of the wait so far, within its limits", () => {
         assert.deepEqual(
             [0, 6000, 60_000].map((waited) => pollInterval({ waited, lastPoll: 5 })),

@@ -9,6 +9,7 @@ import { apiAddresses, hostOf, readCluster, type ViewOptions } from "../../provi
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { clearSnapshotCache, readCachedCluster } from "../../provider/cluster/snapshot-cache";
 import { CLUSTER_ID, ETCD_CLUSTER_ID, fakeEtcd, fakeKube, type FakeKubeAnswers, MEMBERS, refused } from "./fakes";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const LEASE = { namespace: "kube-system", name: "l", uid: "u", holder: "me", resourceVersion: "100" } as LeaseObject;
 const controlNode = (name: string, ...addresses: string[]): ControlNodeObject => ({
@@ -50,6 +51,8 @@ const look = (scene: ConnectionFakes, options: ViewOptions = {}) =>
 const healths = (members: readonly Member[]): string[] => members.map(({ name, health }) => `${name} ${health}`);
 
 describe("the view of a cluster", () => {
+    useFakeClock();
+
     it("asks every other member's own API server, and the helper's on its loopback", async () => {
         const asked: string[] = [];
         const { members, leaderId } = await look({ servers: { "10.0.0.2": {}, "10.0.0.3": {} }, asked });
@@ -276,6 +279,8 @@ describe("the view of a cluster", () => {
 });
 
 describe("the address of a member's API server", () => {
+    useFakeClock();
+
     it("is never found by a name", () => {
         assert.deepEqual(apiAddresses(["10.0.0.2"], [controlNode("c2", "10.0.0.7", "c2")]), ["10.0.0.2"]);
     });

@@ -17,6 +17,7 @@ import { BRIDGE } from "../decide/build";
 import { loopbackHost } from "../world/support/loopback-host";
 import { TestCa } from "../world/support/pki";
 import { CLUSTER_ID, controllerFacts, ETCD_CLUSTER_ID, fakeEtcd, fakeKube, MEMBERS, refused } from "./fakes";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const CONNECTION = { user: "root", port: 22, dialErrorLimit: 1, perDialTimeout: 1 } as Connection;
 const address = (number: number): ControllerAddress => ({ host: `10.0.0.${number}`, connection: CONNECTION });
@@ -31,6 +32,8 @@ interface Machine {
 }
 
 describe("finding a helper controller", () => {
+    useFakeClock();
+
     let adminConf: string;
     let caFingerprint: string;
     let opened: string[];
@@ -501,6 +504,8 @@ describe("finding a helper controller", () => {
 });
 
 describe("the Node name of a host", () => {
+    useFakeClock();
+
     it("is the kubelet's override, else the host's name in lower case", () => {
         const args = ["/k0s", "controller", "--kubelet-extra-args=--v=2 --hostname-override=Node-A --x"];
         const unit = { enabled: true, activeState: "active", subState: "running", restarts: 0, args };

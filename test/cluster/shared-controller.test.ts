@@ -132,7 +132,7 @@ describe("the shared connection to a controller", () => {
     it("is checked again for readers after a failure", async () => {
         const connection = await read();
         world.etcdIds.set("10.0.0.1", 0xdefn);
-        await assert.rejects(readCachedCluster(connection, Deadline.after(5000)), /is not in the list/);
+        await assert.rejects(readCachedCluster(connection, Deadline.after(120_000)), /is not in the list/);
         const { helperControllerFacts } = await read();
         assert.deepEqual([helperControllerFacts.etcdClusterId, world.counts.probes], [0xdefn, 2]);
     });
@@ -158,7 +158,7 @@ describe("the shared connection to a controller", () => {
         const second = await read();
         assert.notEqual(second.kube, first.kube);
         assert.equal(world.counts.closed, 0);
-        const answers = await Promise.all([first, second].map((one) => readCluster(one, {}, Deadline.after(5000))));
+        const answers = await Promise.all([first, second].map((one) => readCluster(one, {}, Deadline.after(120_000))));
         assert.deepEqual(answers[0], answers[1]);
     });
 
@@ -261,7 +261,7 @@ class FakeControlPlane {
     leader: bigint | undefined = 2n;
     members = MEMBERS;
     /** Milliseconds. */
-    patience = 5000;
+    patience = 120_000;
     readonly broken = new Set<Etcd>();
     private readonly lost = new Set<HostView>();
     private readonly hosts: HostView[] = [];

@@ -5,7 +5,7 @@ import { fingerprintOf } from "../../provider/adapters/ssh/host-key";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
-import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
+import { useShortLockRelease, TestCluster, withStoredTimeouts } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { newSshKey } from "../world/support/ssh-key";
 import { confirmingNewMachines } from "../world/support/new-machines";
@@ -24,13 +24,13 @@ describe("the SSH key that a host showed first", function () {
         world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const short = { timeouts: { ready: 3 } };
-        const { id, outs } = await world.create("w1", short);
+        const { id, outs } = await world.create("w1");
         assert.equal(outs["hostKey"], keyOf("w1"));
         assert.deepEqual(await world.refresh("w1", { id, outs }), outs);
 
         sim.getHost("w1").hostKey = newSshKey();
         closeAll();
-        const drifted = await world.refresh("w1", { id, outs });
+        const drifted = await world.refresh("w1", { id, outs: withStoredTimeouts(outs, short.timeouts) });
         assert.match(String(drifted["state"]), /^the host shows a different SSH host key than expected/);
         const start = sim.events.length;
         await assert.rejects(world.update("w1", id, drifted, short), (error: Error) => {
@@ -46,10 +46,10 @@ describe("the SSH key that a host showed first", function () {
             sim.events.slice(start).filter(({ kind }) => kind === "api-write" || kind === "etcd-write"),
             [],
         );
-        const named = await world.update("w1", id, drifted, { ...short, ...login(keyOf("w1")) });
+        const named = await world.update("w1", id, drifted, login(keyOf("w1")));
         assert.deepEqual([named["status"], named["hostKey"]], ["ready", keyOf("w1")]);
         // Once it is known, nobody has to name it any more.
-        assert.equal((await world.update("w1", id, named, short))["hostKey"], keyOf("w1"));
+        assert.equal((await world.update("w1", id, named))["hostKey"], keyOf("w1"));
     });
 
     it("gives way once the node is dead and the user confirms the machine that has its address", async () => {

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { CONTROL_PLANE_LEASE } from "../../provider/lock";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../world/sim";
-import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/test-cluster";
+import { useShortLockRelease, runUntilKilled, TestCluster, withStoredTimeouts } from "../world/support/test-cluster";
 import { controller, newRun } from "../world/support/provider";
 
 const NAMES = ["c2", "c3"];
@@ -85,12 +85,14 @@ describe("what the control plane's lock covers", function () {
     describe("resetting a controller while another one waits to leave", () => {
         const isReset = ({ kind, detail }: SimEvent): boolean => kind === "program" && detail === "reset";
 
-        async function adopt(more: RawObject = {}): Promise<() => Promise<unknown>> {
+        async function adopt(): Promise<(timeouts?: RawObject) => Promise<unknown>> {
             world = await TestCluster.start(NAMES);
-            const stored = await Promise.all(NAMES.map((name) => world.create(name, more)));
-            return async () => {
+            const stored = await Promise.all(NAMES.map((name) => world.create(name)));
+            return async (timeouts = {}) => {
                 newRun();
-                const removals = stored.map(({ id, outs }) => controller.delete(id, outs));
+                const removals = stored.map(({ id, outs }) =>
+                    controller.delete(id, withStoredTimeouts(outs, timeouts)),
+                );
                 await Promise.allSettled(removals);
                 return Promise.all(removals);
             };
@@ -118,9 +120,9 @@ describe("what the control plane's lock covers", function () {
         });
 
         it("finishes both removals after a kill during the reset", async () => {
-            const removeBoth = await adopt({ timeouts: { connect: 1, api: 3 } });
+            const removeBoth = await adopt();
             world.sim.onEvent((event) => isReset(event) && world.sim.setBastionBlocked(true));
-            assert.ok((await runUntilKilled(world, removeBoth)) instanceof Error);
+            assert.ok((await runUntilKilled(world, () => removeBoth({ connect: 1, api: 3 }))) instanceof Error);
             await removeBoth();
             assertRemoved();
         });

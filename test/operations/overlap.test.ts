@@ -36,7 +36,7 @@ describe("controllers that join in the same run", () => {
 
     it("starts the next join while the previous controller waits for its Node", async () => {
         const names = ["c2", "c3"];
-        const joins = Promise.all(names.map((name) => checkAndCreate(controller, inputs(name, 15))));
+        const joins = Promise.all(names.map((name) => checkAndCreate(controller, inputs(name, 120))));
         while (voters() < 3) await Promise.race([sleep(20), joins]);
         supplyImages(names);
         const stored = (await joins).map(({ outs }) => [outs["status"], outs["origin"], outs["installedBinary"]]);
@@ -68,7 +68,11 @@ describe("controllers that join in the same run", () => {
             assert.equal(properties["status"], "joining");
             supplyImages([name]);
             newRun();
-            const { outs } = await controller.update(id, properties, await checkedInputs(controller, inputs(name, 15)));
+            const { outs } = await controller.update(
+                id,
+                properties,
+                await checkedInputs(controller, inputs(name, 120)),
+            );
             assert.equal(outs["status"], "ready");
         }
     });

@@ -27,6 +27,7 @@ import {
 } from "../decide/build";
 import { refused } from "../decide/situations";
 import { type OperationFixtureOptions, buildOperation } from "../world/support/fake-operation";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const STATE = { memberId: "f03", machineId: "machine-c3", token: TOKEN };
 
@@ -60,6 +61,8 @@ const facts = (of: Session, seen: Situation, more: Partial<Facts> = {}): Facts =
 const gathered = (change: Partial<Situation> = {}): Facts => facts(session(), situation(change));
 
 describe("a host that k0sctl has locked", () => {
+    useFakeClock();
+
     const locked = (change: Partial<Situation> = {}): Situation => {
         const { host } = situation(change);
         assert.ok(host);
@@ -85,6 +88,8 @@ describe("a host that k0sctl has locked", () => {
 const TIMEOUTS = completeInputs("controller", {}).timeouts;
 
 describe("planning on facts that may be transient", () => {
+    useFakeClock();
+
     const patience = { inputs: { timeouts: TIMEOUTS }, log: silentLog };
 
     it("gathers once if the facts are stable", async () => {
@@ -125,6 +130,8 @@ describe("planning on facts that may be transient", () => {
 });
 
 describe("a transient state that outlasted the wait before the lock", () => {
+    useFakeClock();
+
     const node = { inputs: { timeouts: { ...TIMEOUTS, ready: 0.001 } }, log: silentLog };
     const seen = async (): Promise<Facts> => gathered();
     const open = { shouldRecheck: true, what: "its kubelet does not answer" };
@@ -162,6 +169,8 @@ describe("a transient state that outlasted the wait before the lock", () => {
 });
 
 describe("the log line for a transient state", () => {
+    useFakeClock();
+
     it("names the silent k0s, the verdict or the drift", async () => {
         const starting = { ...controllerHost("c3"), status: { state: "unresponsive", reason: "no socket" } as const };
         const learning = cluster({
@@ -206,6 +215,8 @@ describe("the log line for a transient state", () => {
 });
 
 describe("deciding an add", () => {
+    useFakeClock();
+
     it("refuses an unreachable host, with the connection error and a next step", () => {
         const silent = situation({ host: undefined, unreachableReason: "connection timed out" });
         const { what, advice = "" } = refused(decideAdd(facts(session(), silent)));
@@ -235,6 +246,8 @@ describe("deciding an add", () => {
 });
 
 describe("deciding a removal", () => {
+    useFakeClock();
+
     it("leaves a node alone if this process has created its newer owner", () => {
         const removing = session();
         const token = "of the successor";
@@ -273,6 +286,8 @@ describe("deciding a removal", () => {
 });
 
 describe("a refusal", () => {
+    useFakeClock();
+
     const refusal = { kind: "refuse", what: "two members", evidence: ["here", "there"], shouldRecheck: false } as const;
 
     it("is an error with its evidence and the section of the runbook", () => {
@@ -286,6 +301,8 @@ describe("a refusal", () => {
 });
 
 describe("a refusal after an interrupted run", () => {
+    useFakeClock();
+
     const refusing = { ...situation(), cluster: cluster({ members: [member("c1"), member("c3")] }, ["c1", "c3"]) };
     const limited = { minControllers: 2, maxControllers: 7, controllers: [] };
 
@@ -329,6 +346,8 @@ describe("a refusal after an interrupted run", () => {
 });
 
 describe("deciding a repair", () => {
+    useFakeClock();
+
     it("returns no repair for an unreachable host", () => {
         assert.equal(decideRepair(facts(session(), situation({ host: undefined }))), undefined);
     });

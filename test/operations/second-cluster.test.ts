@@ -4,7 +4,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
 import { startStandalone } from "../world/engine/manual-changes";
-import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
+import { useShortLockRelease, TestCluster, withStoredTimeouts } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 /** c3 lost its data and started without its token: it serves a cluster of its own, with the same CA (safety.md 2). */
@@ -20,7 +20,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         c3 = sim.getHost("c3");
-        const created = await world.create("c3", { backup: { skip: true }, timeouts: { ready: 3 } });
+        const created = await world.create("c3", { backup: { skip: true } });
         if (isExpelled) sim.removeEtcdMember(BigInt(`0x${String(created.outs["memberId"])}`));
         c3.stopService();
         if (isExpelled) sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
@@ -38,7 +38,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
     }
 
     async function refusalOf({ id, outs }: { id: string; outs: RawObject }): Promise<RefusedError> {
-        const error = await controller.delete(id, outs).then(
+        const error = await controller.delete(id, withStoredTimeouts(outs, { ready: 3 })).then(
             () => undefined,
             (failure: unknown) => failure,
         );

@@ -11,6 +11,7 @@ import { cluster, controllerHost, node, stopped, workerHost } from "../decide/bu
 import { callsStartingWith } from "../world/support/fake-calls";
 import { fakeTargetServers, type OperationFixture, buildOperation, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
 const plan: ReconfigurePlan = {
@@ -27,6 +28,8 @@ const plan: ReconfigurePlan = {
 };
 
 describe("a restart of a controller with other settings", () => {
+    useFakeClock();
+
     const argv = process.argv;
     afterEach(() => void (process.argv = argv));
 
@@ -99,6 +102,8 @@ describe("a restart of a controller with other settings", () => {
 });
 
 describe("a restart of a worker with other settings", () => {
+    useFakeClock();
+
     const unit = "/etc/systemd/system/k0sworker.service";
     const workerPlan = {
         ...plan,
@@ -171,6 +176,8 @@ describe("a restart of a worker with other settings", () => {
 });
 
 describe("a settings change that breaks the kubelet of a Ready Node", () => {
+    useFakeClock();
+
     for (const name of ["w1", "c3"]) {
         const broken = (fault: "silent" | "NotReady", ready = true): OperationFixture => {
             const isNew = (): boolean => world.files.get(UNIT) === "new";

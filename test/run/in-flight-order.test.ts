@@ -15,6 +15,7 @@ import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";
 import { trackedNode } from "./tracked-node";
 import { testRetryScope } from "../world/support/retry-scope";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const queues = new NamedQueues();
 
@@ -33,6 +34,8 @@ async function untilDone(round: () => Promise<RoundOutcome<void>>): Promise<void
 }
 
 describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, function () {
+    useFakeClock();
+
     this.timeout(LIMIT + 10_000);
 
     it("all come to their end, and no controller goes while a worker works through it", async () => {

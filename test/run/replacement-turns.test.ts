@@ -5,6 +5,7 @@ import { silentLog } from "../../provider/basics/log";
 import { FailureLog } from "../../provider/run/failures";
 import { Program } from "../../provider/run/program";
 import { ReplacementTurns, type ReplacementTurn } from "../../provider/run/replacement-turns";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const turnOf = (name: string, limit: number | undefined, pool = "p"): ReplacementTurn => ({
     ...{ owner: name, host: name, role: "worker", clusterId: "blue", limit, log: silentLog },
@@ -26,6 +27,8 @@ function rollout(createTimeoutMs = 60_000) {
 }
 
 describe("the turns of delete-first replacements", () => {
+    useFakeClock();
+
     for (const limit of [1, 2]) {
         it(`keep at most ${limit} of a pool between removal and join`, async () => {
             const { events, replace } = rollout();

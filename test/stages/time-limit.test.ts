@@ -5,6 +5,7 @@ import { ConnectionError, isFailure, TimeoutError } from "../../provider/basics/
 import { type TimeLimit, stage, type StageContext, stageValue } from "../../provider/stages/stage";
 import { buildOperation } from "../world/support/fake-operation";
 import { withTimeouts } from "../world/support/stage-outcome";
+import { useFakeClock } from "../world/support/fake-clock";
 
 const DETAILS = { stage: "working", what: "no response" };
 const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;
@@ -16,6 +17,8 @@ function timeOut(limit: TimeLimit, error: Error): Promise<void> {
 }
 
 describe("a stage that runs out of time", () => {
+    useFakeClock();
+
     it("names the input that sets its limit", async () => {
         const error = new TimeoutError(DETAILS);
         const message = "working: no response\nTo allow more time, raise `timeouts.reset`.";
@@ -45,6 +48,8 @@ describe("a stage that runs out of time", () => {
 });
 
 describe("a stage without a timeout of its own", () => {
+    useFakeClock();
+
     for (const [connect, seconds, input] of [
         [30, 60, undefined],
         [300, 60, "timeouts.connect"],

@@ -30,7 +30,7 @@ describeReal("the objects", (real) => {
 
     it("is reached with the credentials in admin.conf, and tells its kube-system and its health", async () => {
         const host = loopbackHost({ files: { "/data/pki/admin.conf": real.server().adminConf } });
-        const kube = await connectKube(host, "/data", Deadline.after(5000), {
+        const kube = await connectKube(host, "/data", Deadline.after(120_000), {
             server: { host: "127.0.0.1", port: real.server().port },
         });
         real.closing(kube);

@@ -37,7 +37,7 @@ describeReal("@long node removal, with the objects", (real) => {
         // Admission learns of the deletion through a cache.
         const eviction = await waitFor({
             stage: "evicting",
-            deadline: Deadline.afterSeconds(20),
+            deadline: Deadline.afterSeconds(120),
             poll: async () => {
                 const result = await kube.evict(job, undefined);
                 return result === "accepted" ? { pendingReason: result } : { done: result };

@@ -18,7 +18,7 @@ import {
 } from "../../world/support/registry-server";
 import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
 
-const soon = (): Deadline => Deadline.after(20_000);
+const soon = (): Deadline => Deadline.after(120_000);
 /** More than one chunk, and nothing that compresses to one. */
 const PROGRAM = Buffer.from(Array.from({ length: 300_000 }, (_, at) => (at * 7919) % 251));
 const OTHER = Buffer.from("for another architecture");

@@ -114,10 +114,18 @@ for (const [clientName, client] of Object.entries(CLIENTS))
 
         it("tells an open port from a refused and a blocked one, and leaves no process behind", async () => {
             const host = open({ user: addUser("/bin/sh") });
-            const ports = [await listen(() => undefined), await freePort(), await listenAsBlackHole()];
-            const states = await Promise.all(ports.map((port) => host.probePort(HOST, port, Deadline.after(2000))));
+            const [listening, closed, blocked] = [
+                await listen(() => undefined),
+                await freePort(),
+                await listenAsBlackHole(),
+            ];
+            const states = await Promise.all([
+                host.probePort(HOST, listening, soon()),
+                host.probePort(HOST, closed, soon()),
+                host.probePort(HOST, blocked, Deadline.after(2000)),
+            ]);
             assert.deepEqual(states, ["open", "refused", "blocked"]);
-            await assert.rejects(host.connect(HOST, ports[1] ?? 0, soon()), { kind: "port-closed" });
+            await assert.rejects(host.connect(HOST, closed, soon()), { kind: "port-closed" });
             await waitUntilRelaysEnd();
         });
 
@@ -283,5 +291,5 @@ function waitUntilRelaysEnd(): Promise<void> {
 async function waitUntil(isDone: () => boolean): Promise<void> {
     const poll = (): Promise<PollResult<true>> =>
         Promise.resolve(isDone() ? { done: true } : { pendingReason: listRelayProcesses().join("\n") });
-    await waitFor({ stage: "listing the relays", deadline: Deadline.after(20_000), interval: 50, poll });
+    await waitFor({ stage: "listing the relays", deadline: Deadline.after(120_000), interval: 50, poll });
 }

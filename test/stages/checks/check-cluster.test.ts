@@ -22,6 +22,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const two = cluster({}, ["c1", "c2"]);
 const NO_ONE: HealthExemptions = { nodeNames: [], memberIds: [] };
@@ -33,6 +34,8 @@ const notReady = (readySince: number): ClusterFacts =>
     cluster({ nodes: [node("c1"), node("c2"), node("w1", { ready: false, readySince })] });
 
 describe("a cluster that is to be changed", () => {
+    useFakeClock();
+
     it("may be changed when everything in it is healthy", async () => {
         await require_(cluster());
     });
@@ -91,6 +94,8 @@ describe("a cluster that is to be changed", () => {
 });
 
 describe("nodes that other operations are changing", () => {
+    useFakeClock();
+
     const held = (name: string, change: Partial<LeaseObject> = {}): LeaseObject => ({
         ...{ namespace: "kube-system", name, holder: "a/b/c/somebody/0a0a", durationSeconds: 60, uid: `uid-${name}` },
         ...{ labels: {}, annotations: {}, resourceVersion: "1" },
@@ -175,6 +180,8 @@ describe("nodes that other operations are changing", () => {
 });
 
 describe("a cluster that was changed", () => {
+    useFakeClock();
+
     const verify = (world: OperationFixture, change: MembershipChange): Promise<unknown> =>
         stageOutcome(world, (operation) => verifyMembership(operation, change), 0);
 
@@ -216,6 +223,8 @@ describe("a cluster that was changed", () => {
 });
 
 describe("immediately before a call that cannot be undone", () => {
+    useFakeClock();
+
     it("the lock is proven first, then the members are compared by ID in any order", async () => {
         const world = buildOperation();
         world.etcd.members = [...world.etcd.members].reverse();

@@ -12,6 +12,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { stageOutcome, logNotesOf } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 type Answer = Awaited<ReturnType<Host["probePort"]>>;
 
@@ -38,6 +39,8 @@ async function check(
 }
 
 describe("connectivity of a new controller", () => {
+    useFakeClock();
+
     it("is tried from every controller, and from it to every port of each", async () => {
         const { calls, outcome } = await check({});
         assert.equal(outcome, "10 paths open");
@@ -169,6 +172,8 @@ describe("connectivity of a new controller", () => {
 });
 
 describe("connectivity of a new worker", () => {
+    useFakeClock();
+
     it("is tested only to the API server in its join token", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com", port: 7443 } } };
         assert.deepEqual((await check({}, { name: "w1", config })).calls, ["w1 probePort k8s.example.com:7443"]);

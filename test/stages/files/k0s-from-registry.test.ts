@@ -87,7 +87,7 @@ describe("k0s from a registry", () => {
         const uploads = new HeadStart(200);
         void uploads.run(() => new Promise(() => undefined));
         const { operation } = world(given(), "empty");
-        const transfer = transferBinary({ ...operation, uploads }, PATH, Deadline.after(10_000), () => assert.fail());
+        const transfer = transferBinary({ ...operation, uploads }, PATH, Deadline.after(120_000), () => assert.fail());
         await assert.rejects(transfer, /its layer contains no file named k0s/);
     });
 

@@ -10,6 +10,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const two = cluster({}, ["c1", "c2"]);
 const others = two.members.map(({ id }) => id);
@@ -34,6 +35,8 @@ const lastSeen = (what: string) => (error: Error) => {
 };
 
 describe("waiting for a voter", () => {
+    useFakeClock();
+
     it("returns the ID of the started voter at the new node's address", async () => {
         assert.equal(await wait(joining({})), memberId("c3"));
     });
@@ -90,6 +93,8 @@ describe("waiting for a voter", () => {
 });
 
 describe("a join that cannot succeed", () => {
+    useFakeClock();
+
     const journal = async (): Promise<string> => "Rejected: cgroup v1 is not supported";
     const states = {
         "whose service failed": { active: "failed", sub: "failed", restarts: 0 },

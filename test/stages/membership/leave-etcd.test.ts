@@ -23,6 +23,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const c3 = member("c3");
 const object = etcdMember("c3");
@@ -78,6 +79,8 @@ for (const [name, act] of Object.entries(calls)) {
 }
 
 describe("leaving by spec", () => {
+    useFakeClock();
+
     it("completes once etcd no longer lists the member", async () => {
         const world = obeying();
         assert.equal(await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object)), "member f03 left");
@@ -140,6 +143,8 @@ describe("leaving by spec", () => {
 });
 
 describe("leaving by ID", () => {
+    useFakeClock();
+
     it("annotates the EtcdMember, and removes the member before setting spec.leave", async () => {
         const world = buildOperation();
         assert.equal(
@@ -253,6 +258,8 @@ describe("leaving by ID", () => {
 });
 
 describe("waiting for a leave that was asked for before", () => {
+    useFakeClock();
+
     it("changes nothing, and ends when etcd does not list the member", async () => {
         const world = buildOperation({ cluster: cluster({}, ["c1", "c2"]) });
         await waitForMemberToLeave(world.operation, c3);
@@ -269,6 +276,8 @@ describe("waiting for a leave that was asked for before", () => {
 });
 
 describe("the proof that a member left", () => {
+    useFakeClock();
+
     it("refuses the reset of a host whose ID is in etcd", async () => {
         await assert.rejects(verifyMemberLeft(buildOperation().operation, memberId("c3")), (error: Error) => {
             assert.ok(error instanceof RefusedError);
@@ -283,6 +292,8 @@ describe("the proof that a member left", () => {
 });
 
 describe("moving etcd leadership", () => {
+    useFakeClock();
+
     const move = async (world: OperationFixture, own: TargetServerOverrides = {}): Promise<unknown> => {
         const restore = fakeTargetServers(world, own);
         try {

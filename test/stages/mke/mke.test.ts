@@ -21,6 +21,7 @@ import {
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf, withTimeouts } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const OTHER = { role: "controller+worker", ssh: { address: "10.0.0.1", keyPath: "/k" } };
 const OWN = { role: "controller+worker", ssh: { address: "10.0.0.3", user: "root", port: 22, keyPath: "/k" } };
@@ -40,6 +41,8 @@ function mkeScene(
 }
 
 describe("updating MkeConfig", () => {
+    useFakeClock();
+
     it("writes the entry once and finds it the next time", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [OTHER] }) });
         const hosts = (): unknown => world.mke.config?.hosts;
@@ -147,6 +150,8 @@ describe("updating MkeConfig", () => {
 });
 
 describe("waiting for the MkeRelease", () => {
+    useFakeClock();
+
     const release = (ready: boolean) => ({
         name: "mke-4.2.1",
         version: "v4.2.1",
@@ -188,6 +193,8 @@ describe("waiting for the MkeRelease", () => {
 });
 
 describe("MKE's add-ons", () => {
+    useFakeClock();
+
     it("count as stable immediately if the operator has observed the change", async () => {
         const world = mkeScene({ config: mkeConfig({ observedGeneration: 1 }), workloads: [workload("a")] });
         assert.equal(await stageOutcome(world, waitForAddons), "1 workload stable");
@@ -244,6 +251,8 @@ describe("MKE's add-ons", () => {
 });
 
 describe("comparing versions", () => {
+    useFakeClock();
+
     it("refuses with the runbook's topic, for an add and for a removal", async () => {
         const plans = [{ name: "autopilot", state: "Schedulable" }];
         for (const check of [checkVersionsToInstall, checkVersions]) {
@@ -275,6 +284,8 @@ describe("comparing versions", () => {
 });
 
 describe("a patch of MkeConfig that the API server finds invalid", () => {
+    useFakeClock();
+
     const client = (now: string): MkeClient => {
         const answer = ({ method }: { readonly method: string }): FakeResponse =>
             method === "PATCH"

@@ -16,6 +16,7 @@ import {
 } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf } from "../../world/support/stage-outcome";
 import { uncordonNode } from "../../../provider/effects/cordon";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, protection: "strict", concurrency: 1 };
 
@@ -62,6 +63,8 @@ const blocked = async (): Promise<EvictionResult> => ({ blocked: BUDGET });
 const evictions = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube evict");
 
 describe("draining a node", () => {
+    useFakeClock();
+
     it("cordons and annotates the Node in one patch", async () => {
         const world = draining([]);
         await cordonNode(world.operation);

@@ -14,6 +14,7 @@ import {
 } from "../../world/support/fake-operation";
 import { checkFailures } from "../../world/support/node-builders";
 import { settleEffects } from "../../../provider/effects";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, protection: "strict", concurrency: 1 };
 const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
@@ -41,6 +42,8 @@ const taintsIn = ({ kube, operation }: OperationFixture) =>
     kube.nodes.find(({ name }) => name === operation.nodeName)?.taints;
 
 describe("the options of a drain", () => {
+    useFakeClock();
+
     it("select pods as kubectl's label selectors do", () => {
         const matches = (text: string): boolean =>
             matchesSelector({ app: "db", tier: "a" }, parseSelector(text) ?? assert.fail(text));

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { type AddressInfo, connect } from "node:net";
+import { duplexPair } from "node:stream";
 import { createServer, type Server } from "node:tls";
-import { after, before, describe, it } from "mocha";
+import { before, describe, it } from "mocha";
 import { BALANCER_KUBECONFIG } from "../../../provider/adapters/k0s/balancer";
 import { ConnectionError } from "../../../provider/basics/errors";
 import { BALANCER_POD_NAME, PROBE_POD_NAME, type SystemPod } from "../../../provider/model/checks/system-pods";
@@ -13,6 +12,7 @@ import { callsStartingWith } from "../../world/support/fake-calls";
 import { buildOperation, type OperationFixtureOptions } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/stage-outcome";
 import { TestCa } from "../../world/support/pki";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 const KUBELET = { port: 10250, inode: "3" };
 const OLD = { port: 7443, inode: "1" };
@@ -25,12 +25,12 @@ const READY: SystemPod = {
 const UNREPORTED = { ...READY, ready: false, containersReady: false };
 
 describe("the evidence that a started kubelet works", () => {
+    useFakeClock();
+
     let api: Server;
     before(async () => {
         api = createServer(await (await TestCa.create("ca")).issue("CN=kubernetes", ["localhost"]));
-        await once(api.listen(0, "127.0.0.1"), "listening");
     });
-    after(() => void api.close());
 
     const USUAL = {
         /** Right after the start, and from then on. */
@@ -58,7 +58,9 @@ describe("the evidence that a started kubelet works", () => {
                 listeners: async () => next(sockets),
                 connect: async () => {
                     if (!forwards) throw new ConnectionError({ stage: "connecting", what: "refused" });
-                    return connect((api.address() as AddressInfo).port, "127.0.0.1");
+                    const [near, far] = duplexPair();
+                    api.emit("connection", far);
+                    return near;
                 },
             },
             kube: {

@@ -9,8 +9,11 @@ import {
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/stage-outcome";
+import { useFakeClock } from "../../world/support/fake-clock";
 
 describe("waiting for kubelet after a restart", () => {
+    useFakeClock();
+
     /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */
     const worker = (listens: boolean, more: OperationFixtureOptions = {}): OperationFixture =>
         buildOperation({

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { HostOperation } from "../../../provider/stages/operation";
 import { type Outcome, withWarning } from "../../../provider/stages/stage";
+import { hasFakeClock } from "./fake-clock";
 import type { OperationFixture } from "./fake-operation";
 
 const WARNING_PREFIX = "warning: ";
@@ -33,6 +34,7 @@ export async function stageOutcome(
 
 /** Returns a copy of the operation in which every configurable timeout is `seconds`. */
 export function withTimeouts(operation: HostOperation, seconds: number): HostOperation {
+    assert.ok(seconds === 0 || seconds >= 60 || hasFakeClock(), "a short timeout requires useFakeClock()");
     const { timeouts, drain } = operation.inputs;
     const limits = Object.fromEntries(Object.keys(timeouts).map((name) => [name, seconds]));
     const overrides = { timeouts: { ...timeouts, ...limits }, drain: { ...drain, timeout: seconds } };

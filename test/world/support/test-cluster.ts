@@ -285,6 +285,11 @@ export async function runUntilKilled(cluster: TestCluster, action: () => Promise
     }
 }
 
+/** Shortens stored timeouts for a call that must time out, so that the calls that must succeed keep the defaults. */
+export function withStoredTimeouts(outs: RawObject, timeouts: RawObject): RawObject {
+    return { ...outs, timeouts: { ...(outs["timeouts"] as RawObject), ...timeouts } };
+}
+
 /** Shortens the lock's release timeout for a test file, so that killed operations do not keep retrying the release. */
 export function useShortLockRelease(): void {
     const { retryIntervalMs, releaseTimeoutMs } = DEFAULT_TIMING;
