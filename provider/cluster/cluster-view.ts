@@ -222,8 +222,8 @@ export async function readFailingApiChecks(
     const requests = apiAddresses(member.peerHosts, controlNodes).map((address) =>
         connection.kubeAt(address, HEALTH_PROBE_TIMEOUT).failingReadyChecks(),
     );
-    return Promise.any(requests).catch(({ errors }: AggregateError) => {
-        for (const error of errors) if (!isFailure(error)) throw error;
+    return Promise.any(requests).catch((failures: unknown) => {
+        for (const error of (failures as AggregateError).errors) if (!isFailure(error)) throw error;
         return [];
     });
 }
