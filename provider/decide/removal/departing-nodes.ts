@@ -21,9 +21,10 @@ function isUndeclared({ isDropped, isReleased }: Row): boolean {
 
 /** The other nodes of `owner`'s stack that are down, and that the program keeps. */
 export function listKeptDownNodes(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
-    const down = controllerRoster(cluster, owner, departures).filter(
-        ({ member }) => member !== undefined && member.health !== "healthy",
-    );
+    // Every node's operation calls this, so a healthy cluster takes no roster.
+    const downMembers = cluster.members.filter(({ health }) => health !== "healthy");
+    const controllers = downMembers.length === 0 ? [] : controllerRoster(cluster, owner, departures);
+    const down = controllers.filter(({ member }) => member !== undefined && downMembers.includes(member));
     const silent = cluster.nodes.filter((node) => !node.ready && !hasHeartbeat(node, cluster));
     return [...down, ...workerRoster({ ...cluster, nodes: silent }, owner, departures)]
         .filter((row) => !isUndeclared(row))
