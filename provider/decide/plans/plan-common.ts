@@ -155,6 +155,8 @@ const BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Cla
 
 /** In these names, "CR" is the EtcdMember custom resource, and "OOB" means out of band. */
 const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
+    VerdictLeaveRequested: "leave-in-progress",
+    VerdictLeftCRNotUpdated: "leave-in-progress",
     VerdictHazardCRMissing: "member-without-cr",
     VerdictCRStatusNeverWritten: "cr-status-never-written",
     VerdictCRStatusStale: "cr-status-stale",
@@ -173,9 +175,9 @@ export function classifyCell({
     if (isForeignClusterScenario(scenario)) return { concern: "unfit-host", topic: "foreign-cluster" };
     // k0s is on the host, but no cluster CA was found.
     if (scenario === 9) return { topic: "unknown-state" };
-    if (verdict === "VerdictLeaveRequested" || verdict === "VerdictLeftCRNotUpdated")
-        return { concern: "concurrent-change", topic: "leave-in-progress" };
     const verdictTopic = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
+    if (verdict === "VerdictLeaveRequested" || verdict === "VerdictLeftCRNotUpdated")
+        return { concern: "concurrent-change", topic: verdictTopic };
     if (verdictTopic !== undefined) return { topic: verdictTopic };
     // etcd lists the member, but k0s is not installed on its host.
     if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return { topic: "member-on-wiped-host" };
