@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { afterEach, describe, it } from "mocha";
-import { k0sctlApply, repeatIfK0sctlFails } from "./k0sctl";
+import { blameK0sctl, k0sctlApply, repeatIfK0sctlFails } from "./k0sctl";
 import { withTempFolder } from "./setup";
 
 /** Runs a k0sctl that fails this many times. */
@@ -24,6 +24,16 @@ describe("a benchmark run in which k0sctl fails", () => {
         mock.method(console, "error", (text: string) => printed.push(text));
         await applyFailing(1);
         assert.deepEqual(printed, ["k0sctl apply exited with 1:\nk0s is not running\nRepeating the run."]);
+    });
+
+    it("is repeated if k0sctl has left a cluster that does not respond", async () => {
+        const printed: string[] = [];
+        mock.method(console, "error", (text: string) => printed.push(text));
+        const listMembers = async () => assert.ok(printed.length > 0, "context deadline exceeded");
+        await repeatIfK0sctlFails(() => blameK0sctl(listMembers()));
+        assert.deepEqual(printed, [
+            "the cluster fails after k0sctl apply:\ncontext deadline exceeded\nRepeating the run.",
+        ]);
     });
 
     it("ends the benchmark at the third failure", async () => {

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { messageOf } from "../../../provider/basics/errors";
 import { LAB_DIR, type Machine } from "../lab/machines";
 import { withTempFolder } from "./setup";
 
@@ -21,6 +22,13 @@ export async function repeatIfK0sctlFails<T>(measure: () => Promise<T>, attempts
         console.error(`${error.message}\nRepeating the run.`);
         return repeatIfK0sctlFails(measure, attempts - 1);
     }
+}
+
+/** For a step on the cluster that k0sctl has left. k0sctl can exit with 0 although etcd no longer responds. */
+export function blameK0sctl(step: Promise<void>): Promise<void> {
+    return step.catch((error: unknown) => {
+        throw new K0sctlError(`the cluster fails after k0sctl apply:\n${messageOf(error)}`);
+    });
 }
 
 /** Returns the fields that every entry of `spec.hosts` in a k0sctl.yaml needs. */

@@ -30,7 +30,7 @@ import type { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
 import { type BenchCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
 import { k0sctlSpec, upAndPrintStages, waitUntilAllReady } from "./installers";
-import { k0sctlApply, repeatIfK0sctlFails } from "./k0sctl";
+import { blameK0sctl, k0sctlApply, repeatIfK0sctlFails } from "./k0sctl";
 import { repeat, secondsOf } from "./measure";
 import { withEngine } from "./setup";
 import { type Figure, median, notMeasured, ratio, withoutGoal } from "./figures";
@@ -120,14 +120,18 @@ function k0sctlSteps(apply: Apply): ReplacementSteps {
                 // k0sctl.yaml lists every old controller that is still in the cluster, and c3 is the last to leave.
                 const oldControllers = new Set([...reset, c3]);
                 await apply({ ...NEW_LAYOUT, controllers: [...NEW_LAYOUT.controllers, ...oldControllers] }, reset);
-                const members = await etcdMemberNames();
-                for (const { name, address } of reset.filter((machine) => members.includes(machine.name))) {
-                    console.error(`k0sctl left the etcd member ${name} behind`);
-                    await runOn(c4, `k0s etcd leave --peer-address ${address}`);
-                }
+                await blameK0sctl(removeLeftMembers(reset));
             }
         },
     };
+}
+
+async function removeLeftMembers(reset: readonly Machine[]): Promise<void> {
+    const members = await etcdMemberNames();
+    for (const { name, address } of reset.filter((machine) => members.includes(machine.name))) {
+        console.error(`k0sctl left the etcd member ${name} behind`);
+        await runOn(c4, `k0s etcd leave --peer-address ${address}`);
+    }
 }
 
 /** Returns the seconds that the replacement took, and the longest time between two successful API writes. */
