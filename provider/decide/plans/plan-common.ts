@@ -23,7 +23,6 @@ import type { PlanInputs, RemovalSituation, ReachableSituation } from "./plan-ty
 import type { MemberAddition, MemberRemoval } from "../etcd/quorum";
 import { type Refusal, refuse } from "./refusal";
 import { etcdDrift } from "../repair/repair-plan";
-import type { Topic } from "../../basics/topics";
 import { checkRole } from "../identity/role";
 import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } from "../identity/scenario";
 
@@ -153,17 +152,22 @@ const BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Cla
     objects: { topic: "unknown-state" },
 };
 
-/** In these names, "CR" is the EtcdMember custom resource, and "OOB" means out of band. */
-const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
-    VerdictLeaveRequested: "leave-in-progress",
-    VerdictLeftCRNotUpdated: "leave-in-progress",
-    VerdictHazardCRMissing: "member-without-cr",
-    VerdictCRStatusNeverWritten: "cr-status-never-written",
-    VerdictCRStatusStale: "cr-status-stale",
-    VerdictOOBRemovalStaleCR: "removed-out-of-band",
-    VerdictCorruptedRemoval: "interrupted-removal",
-    VerdictUnknown: "unknown-state",
-    VerdictMemberLeftCRNeedsCleanup: "interrupted-removal",
+const LEAVING: Classification = { concern: "concurrent-change", topic: "leave-in-progress" };
+
+/**
+ * The verdicts that are faults of the etcd membership, which a refusal also names. In these names, "CR" is the EtcdMember
+ * custom resource, and "OOB" means out of band.
+ */
+const MEMBERSHIP_FAULTS: Readonly<Partial<Record<Verdict, Classification>>> = {
+    VerdictLeaveRequested: LEAVING,
+    VerdictLeftCRNotUpdated: LEAVING,
+    VerdictHazardCRMissing: { topic: "member-without-cr" },
+    VerdictCRStatusNeverWritten: { topic: "cr-status-never-written" },
+    VerdictCRStatusStale: { topic: "cr-status-stale" },
+    VerdictOOBRemovalStaleCR: { topic: "removed-out-of-band" },
+    VerdictCorruptedRemoval: { topic: "interrupted-removal" },
+    VerdictUnknown: { topic: "unknown-state" },
+    VerdictMemberLeftCRNeedsCleanup: { topic: "interrupted-removal" },
 };
 
 /** The concern and the runbook section of a cell that refuses. */
@@ -175,10 +179,8 @@ export function classifyCell({
     if (isForeignClusterScenario(scenario)) return { concern: "unfit-host", topic: "foreign-cluster" };
     // k0s is on the host, but no cluster CA was found.
     if (scenario === 9) return { topic: "unknown-state" };
-    const verdictTopic = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
-    if (verdict === "VerdictLeaveRequested" || verdict === "VerdictLeftCRNotUpdated")
-        return { concern: "concurrent-change", topic: verdictTopic };
-    if (verdictTopic !== undefined) return { topic: verdictTopic };
+    const fault = verdict && MEMBERSHIP_FAULTS[verdict];
+    if (fault !== undefined) return fault;
     // etcd lists the member, but k0s is not installed on its host.
     if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return { topic: "member-on-wiped-host" };
     // k0s is installed on the host, but etcd does not list it.
@@ -283,7 +285,7 @@ export function describeRefusedCell(cell: Cell, hostCondition: string): Pick<Ref
     const cannot = `cannot ${operation} the node`;
     const [membership = "etcd lists it as a member"] = etcdDrift(verdict);
     if (verdict === undefined) return { what: `${cannot}: ${hostCondition}`, evidence: [] };
-    if (verdict in TOPIC_BY_VERDICT)
+    if (verdict in MEMBERSHIP_FAULTS)
         return { what: `${cannot}: ${membership}`, evidence: [`MKE calls this state ${verdict}`] };
     return { what: `${cannot}: ${hostCondition}; ${membership}`, evidence: [] };
 }
