@@ -55,11 +55,12 @@ export function recordUpgradeStart({ run, earlierSteps }: LivePreviewContext, { 
 }
 
 /** Reports that the controller of `recordUpgradeStart` would refuse this worker's version. Contacts no host. */
-export function checkWorkerVersion({ earlierSteps, report }: LivePreviewContext, inputs: NodeInputs): void {
+export function checkWorkerVersion({ run, earlierSteps, report }: LivePreviewContext, inputs: NodeInputs): void {
     const start = earlierSteps.upgradeStartsByWorker.get(inputs.owner);
     const target = upgradeTarget(inputs);
     // A follower waits for the next run instead.
     if (start === undefined || target === undefined || isFollower(inputs)) return;
-    const refusal = refuseLateRemovals(start.component, [target], start.cluster);
+    const departures = run.departures(start.cluster.helperController.clusterId);
+    const refusal = refuseLateRemovals(start.component.prefix, [target], start.cluster, departures);
     if (refusal !== undefined) report.addRefusal("the upgrade", start.host, refusal, { earlierSteps: [] });
 }

@@ -2,38 +2,36 @@ import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import { findKeyInComponent } from "../../model/program/intent";
 import { minorsBehind } from "../../model/versions/k0s-version";
-import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
+import type { RemovalContext } from "../../model/program/manifest";
 import { versionOfMember } from "../upgrade/controller-versions";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
-import { recordedControllers, type RecordedNode } from "../identity/recorded-nodes";
+import type { RecordedNode } from "../identity/recorded-nodes";
+import { controllerRoster, listDropped } from "../inventory/roster";
 import { PLANNING_UPGRADE } from "../upgrade/plan-upgrade";
-import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
  * Refuses a run that both deletes a controller and upgrades workers beyond that controller's minor version.
  *
- * For example, the program drops c1 (1.35) from `hosts` of the control plane `component`, and moves workers to 1.36.
+ * For example, the program drops c1 (1.35) from `hosts` of the control plane with this `prefix`, and moves workers to 1.36.
  * A kubelet must not be newer than any API server, so c1 would have to be removed first. That is impossible: Pulumi
  * runs deletes last, and the provider receives a deleted resource's state only in that call (safety.md 26).
  */
 export function refuseLateRemovals(
-    component: Pick<NonNullable<ReplacementContext["component"]>, "prefix" | "hosts">,
+    prefix: string,
     workerTargetVersions: readonly string[],
     cluster: ClusterFacts,
+    departures: RemovalContext,
 ): Refusal | undefined {
-    const declaredNodes = new DeclaredNodeIndex(hostsToNodes("controller", component));
-    // A `RecordedNode` is an existing node, as described by pulumi-mke's annotations in the cluster. Pulumi deletes it
-    // if it belongs to the component, and `hosts` lists neither its key nor its address ("dropped").
-    const isDeleted = (node: RecordedNode): boolean =>
-        findKeyInComponent(component.prefix, node) !== undefined &&
-        declaredNodes.match("controller", node).disposition === "dropped";
+    // A replaced controller leaves before the workers' upgrade.
+    const rows = controllerRoster(cluster, prefix, departures).filter(({ resource }) => resource === undefined);
+    const dropped = listDropped(rows).filter((node) => findKeyInComponent(prefix, node) !== undefined);
     const blocksWorkerUpgrade = (node: RecordedNode): boolean => {
         const { member } = findNodeAndMember(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;
         return version !== undefined && workerTargetVersions.some((target) => minorsBehind(version, target) > 0);
     };
-    const blockingControllers = recordedControllers(cluster, []).filter(isDeleted).filter(blocksWorkerUpgrade);
+    const blockingControllers = dropped.filter(blocksWorkerUpgrade);
     if (blockingControllers.length === 0) return undefined;
     const lateRemoval = `Pulumi would remove ${shortList(blockingControllers.map(({ host }) => host))} only at the end of this run`;
     const what = "the workers cannot move to a new minor version while an older controller is running";

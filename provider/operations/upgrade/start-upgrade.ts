@@ -47,7 +47,8 @@ export async function planDependentUpgrades(session: Session, cluster: ClusterFa
     const component = run.program.componentOf(inputs);
     // Pulumi runs deletes last, so a controller that was removed from `hosts` keeps its old version until the run ends.
     // Refuse if the upgraded kubelets would be a minor version ahead of that controller's API server.
-    const refusal = component && refuseLateRemovals(component, workerTargetVersions, cluster);
+    const departures = run.departures(cluster.helperController.clusterId);
+    const refusal = component && refuseLateRemovals(component.prefix, workerTargetVersions, cluster, departures);
     if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
     return probeDependents(session);
 }
