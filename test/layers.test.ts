@@ -144,13 +144,21 @@ describe("the code above the adapters", () => {
         ]);
     });
 
+    it("keeps the memory of a run in `Run`", () => {
+        const maps = matchesIn(/new Weak(?:Map|Set)<(Run|ManagedNode|DrainMemory)\b/g);
+        assert.deepEqual(
+            maps.map(({ file }) => file),
+            [],
+        );
+    });
+
     it("asks the roster which nodes leave, and reads none of its sources in another file", () => {
         const mayRead = [
             ...["decide/inventory/", "model/", "run/program", "../sdk/"],
             // These judge machines, which are not nodes.
             ...["decide/settings/address-change", "preview/replaced-machines"],
             // These judge one component's hosts, or the resources that the run has skipped.
-            ...["decide/dead-nodes/predecessors", "decide/removal/late-removals", "decide/join/joined-nodes"],
+            ...["decide/dead-nodes/predecessors", "decide/join/joined-nodes"],
             // These judge a stored node or its replacement, which may have no row.
             ...["operations/cluster-summary", "operations/delete/delete", "operations/inventory/dropped-creates"],
             ...["operations/upgrade/retire-controllers", "preview/departures", "preview/live-obstacles"],

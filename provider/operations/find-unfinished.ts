@@ -40,10 +40,10 @@ const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not 
 /** `busy`: a preview runs beside an update of its stack, whose changes are not unfinished. Undefined: the cluster is unreachable. */
 type Finding = Traces | "busy" | undefined;
 
-const tracesByRun = new WeakMap<Run, Map<string | undefined, Promise<Finding>>>();
+const tracesByCluster = (): Map<string | undefined, Promise<Finding>> => new Map();
 
 function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
-    const byCluster = tracesByRun.getOrInsert(run, new Map());
+    const byCluster = run.memoryOf(tracesByCluster);
     return byCluster.getOrInsertComputed(olds.clusterId, () => readTraces(run, olds));
 }
 

@@ -29,7 +29,7 @@ export interface NextChange {
 }
 
 /** By the hosts in `cluster.controllers`. */
-const searchesByRun = new WeakMap<Run, Map<string, Promise<UnstoredJoins | undefined>>>();
+const searchesByHosts = (): Map<string, Promise<UnstoredJoins | undefined>> => new Map();
 
 export async function previewAbandonedJoins(context: LivePreviewContext, change: NextChange): Promise<void> {
     const { run, earlierSteps } = context;
@@ -61,7 +61,7 @@ async function findJoins(run: Run, { inputs, clusterId: storedId }: NextChange):
     if ("unreadable" in stored || stored.nodes.length + stored.pendingCreates.length === 0) return undefined;
     // The `diff` of a stored node has tried, through the stored controllers. A killed run may have replaced those.
     if (storedId !== undefined && stored.pendingCreates.length === 0) return undefined;
-    const searches = searchesByRun.getOrInsert(run, new Map());
+    const searches = run.memoryOf(searchesByHosts);
     const search = (): Promise<UnstoredJoins> =>
         withClusterFacts(run, inputs, ({ helperController }, { kube }) =>
             readUnstoredJoins(run, { ...helperController, owner: inputs.owner }, kube, { mayRunBesideUpdate: true }),

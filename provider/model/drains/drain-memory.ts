@@ -12,6 +12,8 @@ export interface DrainMemory {
     readonly runningPulls: Set<string>;
     /** By the name of each Node whose pods are being put back: the Nodes that must have the steering taint. */
     readonly avoidedNodes: Map<string, readonly string[]>;
+    /** The names of a partial destroy's Nodes whose volumes another worker's removal has checked. */
+    readonly passedVolumeChecks: Set<string>;
     /** When the run stops waiting for the load balancers of Services, by `performance.now()`. */
     balancerWaitEndsAt?: number;
 }

@@ -92,7 +92,7 @@ interface Subject {
     readonly clusterId: string;
 }
 
-const joinsByRun = new WeakMap<Run, Map<string, Promise<UnstoredJoins>>>();
+const joinsByCluster = (): Map<string, Promise<UnstoredJoins>> => new Map();
 
 /**
  * `source` is the cluster, or what the caller has just read from it. A read that fails is not remembered. A preview may
@@ -105,7 +105,7 @@ export function readUnstoredJoins(
     { mayRunBesideUpdate = false } = {},
 ): Promise<UnstoredJoins> {
     const { owner, clusterId } = subject;
-    const byCluster = joinsByRun.getOrInsert(run, new Map());
+    const byCluster = run.memoryOf(joinsByCluster);
     const read = async (): Promise<UnstoredJoins> => {
         const stored = await readStoredNodes(run, owner);
         const running = "locks" in source ? source : await readRunning(source, stored, mayRunBesideUpdate && owner);
@@ -143,6 +143,6 @@ async function readRunning(
 
 /** What this run has already read, of any cluster. */
 export async function listKnownJoins(run: Run): Promise<UnstoredJoins[]> {
-    const results = await Promise.allSettled([...(joinsByRun.get(run)?.values() ?? [])]);
+    const results = await Promise.allSettled(run.memoryOf(joinsByCluster).values());
     return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
 }

@@ -14,14 +14,12 @@ import type { Facts } from "../../decide/tasks/facts";
 import { nodeKindOf } from "../../model/inputs";
 import { type Action, waitForOtherOperations } from "../../run/in-flight";
 import type { RetryRequest } from "./retry-policy";
-import type { ManagedNode, Session } from "./session";
+import type { Session } from "./session";
 import { findStoredOutputs } from "./wiped-nodes";
 
 /** Pulumi may not start the update before this operation has ended, as with `dependsOn` or `--parallel 1`. */
 const START_SECONDS = 30;
 const POLL_MS = 250;
-
-const nodesThatWaited = new WeakSet<ManagedNode>();
 
 export function awaitRebuilds(session: Session, action: Action, facts: Facts): RetryRequest | undefined {
     return requestWait(session, action, facts, listNeededNodes(action, facts));
@@ -46,7 +44,7 @@ function requestWait(
     facts: Facts,
     needed: readonly RecordedNode[],
 ): RetryRequest | undefined {
-    if (nodesThatWaited.has(node) || run.program.isComplete) return undefined;
+    if (node.hasAwaitedRebuilds || run.program.isComplete) return undefined;
     const { clusterId } = facts.cluster.helperController;
     const mayBeRebuilt = (other: RecordedNode): boolean => {
         const token = findStoredOutputs(run, clusterId, other)?.token;
@@ -58,7 +56,7 @@ function requestWait(
     };
     const awaited = needed.filter(mayBeRebuilt);
     if (awaited.length === 0) return undefined;
-    nodesThatWaited.add(node);
+    node.hasAwaitedRebuilds = true;
     const wait = async (): Promise<undefined> => {
         const deadline = Deadline.afterSeconds(START_SECONDS);
         const isPending = (other: RecordedNode): boolean =>

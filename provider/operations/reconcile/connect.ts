@@ -5,7 +5,7 @@ import { withoutWaiting } from "../../basics/retry-scope";
 import { isBriefOutage } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
 import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
-import { recoverLoneController } from "./lone-controller";
+import { awaitLoneController, recoverLoneController } from "./lone-controller";
 import type { RoundOutcome } from "./retry-policy";
 import {
     listHelperCandidates,
@@ -88,6 +88,8 @@ export async function connectOrRequestRetry<T>(
             node.usesCurrentCredentials = true;
             return { retryReason: "stored-login", error };
         }
+        const awaited = purpose === "change" ? awaitLoneController(node, error) : undefined;
+        if (awaited !== undefined) return awaited;
         // "lone-controller" means that this node is the only controller, and that SSH works but the cluster does
         // not respond. Starting k0s may help, but is safe only if the host is still the node in the Pulumi state.
         // Checking that needs `token`, the random ID that the resource's create saved in the state and on the host.

@@ -19,25 +19,31 @@ import { readStoredNodes } from "../inventory/lists";
 export type PinnedNode = Pick<NodeInputs, "role" | "owner" | "host"> &
     Pick<KnownNode, "hostKey" | "peerAddress"> & { readonly onUnreachable?: unknown };
 
-const storedByRun = new WeakMap<Run, StoredNodes>();
-const suppliedByRun = new WeakMap<Run, readonly PinnedNode[]>();
-const openersByRun = new WeakMap<Run, HostOpener>();
+interface HostKeys {
+    stored?: StoredNodes;
+    supplied?: readonly PinnedNode[];
+    readonly open: HostOpener;
+}
+
+const hostKeys = (run: Run): HostKeys => ({
+    open: (host, connection) => openHost(host, connection, pinnedKeyAt(run, host)),
+});
 
 /** Call before the first connection. Pulumi may start w1's create before it has shown c2's state to the provider. */
 export async function loadHostKeys(run: Run, owner: string): Promise<void> {
     const stored = await readStoredNodes(run, owner);
-    if ("nodes" in stored) storedByRun.set(run, stored);
+    if ("nodes" in stored) run.memoryOf(hostKeys).stored = stored;
 }
 
 /** For the functions and the command line, which read the state themselves. Returns the lookup of a pin. */
 export function supplyHostKeys(run: Run, nodes: readonly PinnedNode[]): (address: string) => string | undefined {
-    suppliedByRun.set(run, nodes);
+    run.memoryOf(hostKeys).supplied = nodes;
     return (address) => pinnedKeyAt(run, address);
 }
 
 /** Opens the hosts of other nodes. The operations of a run share a controller only if they pass the same function. */
 export function pinnedOpenerOf(run: Run): HostOpener {
-    return openersByRun.getOrInsert(run, (host, connection) => openHost(host, connection, pinnedKeyAt(run, host)));
+    return run.memoryOf(hostKeys).open;
 }
 
 /** The fingerprint that the host at this address must present, if the stack has a node there. */
@@ -79,7 +85,7 @@ function expectedKeyOf(run: Run, node: PinnedNode): string | undefined {
 
 /** Pulumi keeps a pending create even after its retry has succeeded. The resource then has a node at that address. */
 function hasPendingCreate(run: Run, address: string): boolean {
-    const { nodes = [], pendingCreates = [] } = storedByRun.get(run) ?? {};
+    const { nodes = [], pendingCreates = [] } = run.memoryOf(hostKeys).stored ?? {};
     const owners = nodes
         .filter((node) => isAt(node, address) && node.resource?.isPendingReplacement === false)
         .map(({ owner }) => owner);
@@ -88,8 +94,9 @@ function hasPendingCreate(run: Run, address: string): boolean {
 
 /** An export hides a secret `host`, which only the outputs that Pulumi has shown to this run reveal. */
 function listNodesAt(run: Run, address: string): PinnedNode[] {
-    const exported = (storedByRun.get(run)?.nodes ?? []).filter((node) => isAt(node, address)).map(toPinnedNode);
-    const others = [...run.outputs.list(), ...(suppliedByRun.get(run) ?? [])];
+    const { stored, supplied = [] } = run.memoryOf(hostKeys);
+    const exported = (stored?.nodes ?? []).filter((node) => isAt(node, address)).map(toPinnedNode);
+    const others = [...run.outputs.list(), ...supplied];
     return [...exported.map((node) => ({ ...node, host: address })), ...others.filter((node) => isAt(node, address))];
 }
 

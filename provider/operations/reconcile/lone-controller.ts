@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { classify } from "../../basics/concerns";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { type MkeError, recover, RefusedError } from "../../basics/errors";
@@ -5,16 +6,22 @@ import { repairAdviceOf } from "../../cluster/no-helper";
 import { isUnusable } from "../../cluster/unusable-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
+import { rollBackLoneController } from "../../pipelines/lone-rollback";
+import { waitForOtherOperations } from "../../run/in-flight";
 import type { HostContext } from "../../stages/operation";
+import { ownerContextOf } from "../../stages/owner-context";
+import { reprobe } from "../../stages/reprobe";
 import { stage } from "../../stages/stage";
-import type { RoundOutcome } from "./retry-policy";
+import type { RetryRequest, RoundOutcome } from "./retry-policy";
 import { type ManagedNode, withSession } from "./session";
-import { hostContextOf, openTarget, probeTarget } from "./target";
+import { hostContextOf, logOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { startService } from "../../stages/service/install-service";
 import { knownVersionsOf } from "../../decide/host/known-versions";
 import { requireStartable } from "../../stages/service/require-startable";
+
+const RETRY_MS = 5_000;
 
 /**
  * Handles a cluster whose only ("lone") controller is reachable over SSH, but whose API is down. Operations need the
@@ -52,9 +59,31 @@ export async function recoverLoneController<T>(
     const startAndWait = async (): Promise<undefined> => {
         // The other kind is "wait": the service is already active, but k0s does not respond yet.
         if (plan.kind === "start") await startService(hostContext);
-        await waitUntilUsable(hostContext, node);
+        await recover(waitUntilUsable(hostContext, node), ["timeout"], async (timeout) => {
+            const hostFacts = await reprobe(hostContext);
+            const context = ownerContextOf({ ...hostContext, hostFacts });
+            if (context === undefined || isRefusal(planLoneStart(hostFacts, storedController))) throw timeout;
+            await rollBackLoneController(context, timeout);
+            await waitUntilUsable(hostContext, node);
+        });
     };
-    return { retryReason: "started-alone", error, beforeRetry: startAndWait };
+    const beforeRetry = (): Promise<undefined> => {
+        node.run.startingAlone.add(node.inputs.host);
+        return startAndWait().finally(() => node.run.startingAlone.delete(node.inputs.host));
+    };
+    return { retryReason: "started-alone", error, beforeRetry };
+}
+
+/** For a worker that has found no helper: this run may yet start the only controller. */
+export function awaitLoneController({ run, inputs, state }: ManagedNode, error: MkeError): RetryRequest | undefined {
+    const [controller, ...others] = run.versions.listInCluster("controller", state.clusterId);
+    if (inputs.role !== "worker" || controller === undefined || others.length > 0) return undefined;
+    if (controller.step !== "planned" && controller.step !== "updating") return undefined;
+    const beforeRetry = async (): Promise<undefined> => {
+        await sleep(RETRY_MS);
+        return waitForOtherOperations(() => [...run.startingAlone], logOf(inputs));
+    };
+    return { retryReason: "helper-joins", error, beforeRetry };
 }
 
 /** Polls until a connection to the cluster succeeds. */

@@ -36,7 +36,7 @@ const RETRY_POLICIES = {
     "helper-removed": { maxRetries: UNLIMITED, message: helperRetryMessage },
     /** No controller is usable, and this run is still removing some of them. */
     "helpers-leaving": { maxRetries: UNLIMITED },
-    /** The only possible helper is still joining, or Pulumi has yet to pass its address. 24 retries allow it about two minutes. */
+    /** The only possible helper is still joining or starting, or Pulumi has yet to pass its address. 24 retries allow it about two minutes. */
     "helper-joins": { maxRetries: { change: 24, read: 1 }, message: helperRetryMessage },
     /**
      * The helper's k0s is too new for the joining node, or was upgraded during the round. No limit is needed, because

@@ -82,6 +82,8 @@ export interface ManagedNode extends RetriedNode {
     readonly isUnderway?: true;
     /** This operation has had its turn at removing the run's abandoned joins. */
     hasSettledJoins?: true;
+    /** This operation has waited once for the rebuilds of the nodes that it needs. */
+    hasAwaitedRebuilds?: true;
     /**
      * Checks whether the operation may still proceed after waiting in a queue. Another node may have failed meanwhile.
      */

@@ -23,12 +23,12 @@ interface Caller {
 }
 
 /** The result permits nothing destructive, so a run's operations share it. */
-const resultsByRun = new WeakMap<Run, Map<string, Promise<WipedNode | undefined>>>();
+const resultsByNode = (): Map<string, Promise<WipedNode | undefined>> => new Map();
 
 export async function withWipedNodes(caller: Caller, cluster: ClusterFacts): Promise<ClusterFacts> {
     const { run, inputs } = caller;
     const { clusterId } = cluster.helperController;
-    const results = resultsByRun.getOrInsert(run, new Map());
+    const results = run.memoryOf(resultsByNode);
     const down = listKeptDownNodes(cluster, inputs.owner, run.departures(clusterId));
     const findings = await Promise.all(
         down.map((node) => {

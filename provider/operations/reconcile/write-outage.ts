@@ -4,23 +4,21 @@
  */
 import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
-import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { hashOfChangedInputs } from "../../decide/settings/write-outage";
 import { isFree, isHeldByThisProcess, ownerOfHolder } from "../../lock/leases";
-import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { readLockLease } from "../../lock/read-locks";
 import type { ControllerAddress } from "../../model/inputs";
 import { areInSameStack } from "../../model/program/owner";
 import { type EndedOutage, restoreIfFailing } from "../../pipelines/end-outage";
-import type { Run } from "../../run/run";
 import type { InstallContext } from "../../stages/operation";
+import { ownerContextOf } from "../../stages/owner-context";
 import { inputsFromOutputs } from "../../state/outputs";
 import { pinnedKeyAt } from "./host-keys";
 import { openOtherHost } from "./other-hosts";
 import { type ManagedNode, type Session, clusterPinsOf, listHelperCandidates } from "./session";
 
 /** By host. Each is checked once, before this run changes it, so its restore point is a dead run's. */
-const checksByRun = new WeakMap<Run, Map<string, Promise<EndedOutage | undefined>>>();
+const checksByHost = (): Map<string, Promise<EndedOutage | undefined>> => new Map();
 
 /** Opens the session again if an outage had to end first. Throws if the node's update would repeat that outage. */
 export async function openAfterWriteOutage(node: ManagedNode, open: () => Promise<Session>): Promise<Session> {
@@ -43,7 +41,7 @@ async function endOutages(node: ManagedNode, cluster: ClusterConnection | undefi
     const { run, inputs } = node;
     const clusterId = cluster?.helperControllerFacts.clusterId ?? clusterPinsOf(node).clusterId;
     if (clusterId === undefined) return [];
-    const checks = checksByRun.getOrInsert(run, new Map());
+    const checks = run.memoryOf(checksByHost);
     const controllers = [...(inputs.role === "worker" ? [] : [inputs]), ...listHelperCandidates(node, clusterId)];
     let suspicion: Promise<boolean> | undefined;
     const open = async (address: string): Promise<InstallContext | undefined> => {
@@ -84,18 +82,9 @@ async function openController(
         { inputs, state: stored ?? (host === own.host ? ownState : { hostKey: pinnedKeyAt(run, host) }) },
         { clusterId },
     );
-    const marker = ownershipMarkerOf(context.hostFacts);
-    if (marker === undefined || !areInSameStack(marker.owner, own.owner)) return undefined;
+    const opened = ownerContextOf(context);
+    if (opened === undefined || !areInSameStack(opened.inputs.owner, own.owner)) return undefined;
     // The killed run has not stored a raised timeout.
     const timeouts = { ...inputs.timeouts, api: Math.max(inputs.timeouts.api, own.timeouts.api) };
-    return {
-        ...context,
-        inputs: { ...context.inputs, owner: marker.owner, timeouts },
-        token: marker.token,
-        nodeName: marker.nodeName,
-        peerAddress: host,
-        wasAlreadyChanged: true,
-        heldLock: MARKER_ONLY_LOCK,
-        cluster: { config: undefined, helperControllerFacts: { clusterId } },
-    };
+    return { ...opened, inputs: { ...opened.inputs, timeouts } };
 }

@@ -109,12 +109,12 @@ function withoutSecrets(outputs: RawObject): NodeOutputs {
 
 type ClusterView = Pick<ClusterFacts, "mke" | "nodes"> & { readonly rollout: string | undefined };
 
-const viewsByRun = new WeakMap<Run, Map<string | undefined, Promise<ClusterView | undefined>>>();
+const viewsByCluster = (): Map<string | undefined, Promise<ClusterView | undefined>> => new Map();
 
 /** Undefined if the cluster cannot be read. The plan of an upgrade then still refuses MKE. */
 async function readClusterOnce(run: Run, olds: NodeOutputs, news: RawObject): Promise<ClusterView | undefined> {
     if (run.program.intentOf(parseResourceId(news))?.phase !== "update" && !previewsLive(news)) return undefined;
-    return viewsByRun.getOrInsert(run, new Map()).getOrInsertComputed(olds.clusterId, () => {
+    return run.memoryOf(viewsByCluster).getOrInsertComputed(olds.clusterId, () => {
         // An offline preview must not load the clients.
         const { readOwnCluster } = require("./read-cluster") as typeof import("./read-cluster");
         return bestEffort(

@@ -3,8 +3,6 @@ import { Deadline, waitFor } from "../../basics/deadline";
 import { settleAll } from "../../basics/settle-all";
 import { formatCount, formatList } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
-import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import {
     activeBundlePath,
@@ -24,7 +22,8 @@ import {
     sha256OfInput,
     writeManagedFiles,
 } from "../files/managed-files";
-import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
+import { type InstallContext, type HostContext, type Operation, runsWorkloads } from "../operation";
+import { ownerContextOf } from "../owner-context";
 import { recordedFiles } from "../record-operation";
 import { action, loggedStage, nothingToDo } from "../stage";
 import { commandDeadline } from "../timing";
@@ -32,28 +31,13 @@ import { commandDeadline } from "../timing";
 const STAGE = "waiting for the image import";
 
 /**
- * Builds the context for uploading a node's image bundles ahead of its upgrade. The node's identity comes from its
- * marker. Returns undefined if there is no marker or no bundle.
- *
- * No cluster lock is needed: only the resource that owns the host writes these files, and each write checks that the
- * marker still has that resource's token (safety.md 28).
+ * The context for uploading a node's image bundles ahead of its upgrade. Undefined if there is no marker or no bundle.
+ * No cluster lock is needed, because only the resource that owns the host writes these files.
  */
 export function buildBundleUploadContext(machine: HostContext): InstallContext | undefined {
-    const marker = ownershipMarkerOf(machine.hostFacts);
-    const files = imageBundlesOf(machine.inputs);
-    if (marker === undefined || Object.keys(files).length === 0) return undefined;
-    const { owner, token, nodeName, clusterId } = marker;
-    return {
-        ...machine,
-        token,
-        nodeName,
-        peerAddress: machine.inputs.host,
-        wasAlreadyChanged: false,
-        progress: newProgress(),
-        inputs: { ...machine.inputs, owner, files },
-        heldLock: MARKER_ONLY_LOCK,
-        cluster: { config: undefined, helperControllerFacts: { clusterId } },
-    };
+    const [context, files] = [ownerContextOf(machine), imageBundlesOf(machine.inputs)];
+    if (context === undefined || Object.keys(files).length === 0) return undefined;
+    return { ...context, wasAlreadyChanged: false, inputs: { ...context.inputs, files } };
 }
 
 /**

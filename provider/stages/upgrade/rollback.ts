@@ -3,7 +3,7 @@ import { RefusedError } from "../../basics/errors";
 import { refuseRollback, type Rollback } from "../../decide/upgrade/plan-rollback";
 import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import type { UpgradeOrigin } from "../../model/host";
-import { type HostOperation, runsWorkloads } from "../operation";
+import { type HostContext, type HostOperation, type InstallContext, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { previousBinaryPath } from "./binary";
 
@@ -43,7 +43,7 @@ export async function readPreUpgradeState(
 export const verifyAndStopForRollback = stage(
     "checking that the rollback is safe",
     ({ timeouts }) => timeouts.stop,
-    async (operation: HostOperation, rollback: Rollback, deadline: Deadline) => {
+    async (operation: InstallContext, rollback: Rollback, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
         await requireOldBinary(operation, rollback, deadline);
         if (rollback.expectedChecksums === undefined) return "the minor version is the same";
@@ -59,7 +59,7 @@ export const verifyAndStopForRollback = stage(
 );
 
 async function requireOldBinary(
-    { target }: HostOperation,
+    { target }: HostContext,
     { binary, from, to }: Rollback,
     deadline: Deadline,
 ): Promise<void> {
@@ -75,7 +75,7 @@ async function requireOldBinary(
 }
 
 async function requireUnchangedExecutables(
-    { target }: HostOperation,
+    { target }: HostContext,
     rollback: Rollback,
     deadline: Deadline,
 ): Promise<void> {
@@ -89,7 +89,7 @@ async function requireUnchangedExecutables(
 export const rollBackBinary = stage(
     "restoring the previous k0s binary",
     ({ timeouts }) => timeouts.stop,
-    async ({ target, heldLock }: HostOperation, { binary, to }: VersionChange, deadline: Deadline) => {
+    async ({ target, heldLock }: InstallContext, { binary, to }: VersionChange, deadline: Deadline) => {
         await heldLock.assertHeld();
         if ((await target.k0sVersion(binary, deadline)) !== to)
             await target.moveFile(previousBinaryPath(binary), binary, deadline);

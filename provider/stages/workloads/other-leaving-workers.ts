@@ -1,6 +1,5 @@
 /** A destroy removes its workers one after another. A volume that would stop a later one must stop the first. */
 import { losses } from "../../decide/workloads/losses";
-import type { DrainMemory } from "../../model/drains/drain-memory";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { readSteadyNodes } from "../volumes/hosts";
 import { readVolumes } from "./check-losses";
@@ -9,15 +8,12 @@ import { erasurePolicyOf } from "./overrides";
 import { findLackOfNode } from "./plan-deletions";
 import { lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
 
-const passedNamesByRun = new WeakMap<DrainMemory, Set<string>>();
-
 /** Finds what is certain without the other workers' hosts. Each of them repeats the full check before its own drain. */
 export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) => {
     const { handover, drainMemory, clusterFacts, inputs, progress } = operation;
     if (handover?.partialDestroy === undefined) return;
-    const passedNames = passedNamesByRun.getOrInsert(drainMemory, new Set());
     for (const { nodeName, host, drain } of handover.partialDestroy.otherWorkers) {
-        if (passedNames.has(nodeName)) continue;
+        if (drainMemory.passedVolumeChecks.has(nodeName)) continue;
         const listed = findNodeByName(clusterFacts.nodes, nodeName);
         const node =
             listed?.ready === false ? findNodeByName(await readSteadyNodes(operation, nodeName), nodeName) : listed;
@@ -41,6 +37,6 @@ export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) =
                 otherAffectedNodes,
             };
         });
-        passedNames.add(nodeName);
+        drainMemory.passedVolumeChecks.add(nodeName);
     }
 });

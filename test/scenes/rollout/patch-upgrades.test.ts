@@ -192,4 +192,42 @@ describeScenes("an upgrade to a patch release", __filename, [
             );
         },
     })),
+    ...["a revert", "a retry"].map((sequel): SceneCase => ({
+        title: `restores the binary of the only controller in ${sequel} after a kill during its crash`,
+        start: START,
+        async play(scene) {
+            const all = upgradeTo(scene.sim, NEXT_PATCH);
+            const repair = breakNewVersion(scene, "c1", crash);
+            scene.once(isRestart, () => scene.once(({ kind }) => kind === "program", scene.kill));
+            await scene.tryUp({ all });
+            await scene.wait(960);
+            if (sequel === "a revert") await scene.up({ all: upgradeTo(scene.sim, K0S_VERSION) });
+            else assert.match(await scene.tryUp({ all }), /previous binary was restored/);
+            assert.match(scene.warnings, /c1 is rolled back to k0s v1\.36\.3\S+, because \S+ has not come up/);
+            assert.deepEqual(versionsOf(scene, "c1", "w1"), [K0S_VERSION, K0S_VERSION]);
+            repair();
+            await scene.up({ all });
+            assert.deepEqual(
+                [versionsOf(scene, "c1", "w1"), upgradeLeftovers(scene.sim)],
+                [[NEXT_PATCH, NEXT_PATCH], []],
+            );
+        },
+    })),
+    {
+        title: "leaves the new binary on the only controller if it is merely slow after a kill",
+        start: { ...START, all: DEFAULT_TIMEOUTS },
+        async play(scene) {
+            const all = upgradeTo(scene.sim, NEXT_PATCH);
+            const repair = breakNewVersion(scene, "c1", crash);
+            scene.once(isRestart, () => scene.once(({ kind }) => kind === "program", scene.kill));
+            await scene.tryUp({ all });
+            await scene.wait(960);
+            scene.sim.world.clock.after(20, () => {
+                repair();
+                scene.sim.getHost("c1").killK0s();
+            });
+            await scene.up({ all });
+            assert.doesNotMatch(scene.warnings, /rolled back/);
+        },
+    },
 ]);

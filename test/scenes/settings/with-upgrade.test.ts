@@ -304,6 +304,48 @@ describeScenes("one edit of the version and the settings", __filename, [
         },
     },
     {
+        title: "restores the only controller's binary and settings in a revert, after a kill during a patch's crash",
+        start: ONE,
+        async play(scene) {
+            await scene.up(inConfig(BEFORE));
+            const starts = watchStarts(scene, (start) => start.startsWith("c1 new"));
+            killAfter(scene, isRestart);
+            await scene.tryUp(at(scene, NEXT_PATCH, inConfig(AFTER)));
+            await scene.wait(LOCK_EXPIRY);
+            await scene.up(at(scene, OLD, inConfig(BEFORE)));
+            assert.equal(starts.at(-1), "c1 old Dropped Kept");
+            assert.doesNotMatch(starts.join("\n"), /old.*Added/);
+        },
+    },
+    {
+        title: "advises a revert that works if a new minor version keeps the only controller down",
+        start: ONE,
+        async play(scene) {
+            const starts = watchStarts(scene, (start) => start.startsWith("c1 new"));
+            await scene.tryUp(at(scene, NEW, {}));
+            const error = await scene.tryUp(at(scene, NEW, {}));
+            assert.match(error, /has not come up since its upgrade.*revert `k0s.version` to v1\.36\.3/s);
+            assert.doesNotMatch(error, /timeouts\.api/);
+            assert.deepEqual(distinct(starts), ["c1 new"]);
+            await scene.up(at(scene, OLD, {}));
+            assert.deepEqual(
+                [starts.at(-1), scene.sim.getHost("c1").files.list("/usr/local/bin")],
+                ["c1 old", ["k0s"]],
+            );
+        },
+    },
+    {
+        title: "keeps a new minor version on the only controller if it has run etcd",
+        start: ONE,
+        async play(scene) {
+            const starts = watchStarts(scene, (start) => start.startsWith("c1 new"));
+            await scene.tryUp(at(scene, NEW, {}));
+            scene.sim.getHost("c1").files.write("/var/lib/k0s/bin/etcd", "a newer etcd");
+            assert.match(await scene.tryUp(at(scene, OLD, {})), /may have run \S+etcd, so its data may be unreadable/);
+            assert.deepEqual(distinct(starts), ["c1 new"]);
+        },
+    },
+    {
         title: "restores the only controller after a kill during its restart with a harmful addition",
         start: ONE,
         async play(scene) {

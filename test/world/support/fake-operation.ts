@@ -136,6 +136,7 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
             runningDrains: new Map(),
             runningPulls: new Set(),
             avoidedNodes: new Map(),
+            passedVolumeChecks: new Set(),
         },
         hasExplicitDrainTimeout: true,
         isForDeadNode: false,
