@@ -42,6 +42,9 @@ const sourceFileOf = (name) => join(root, "test", name.replace(/js$/, "ts"));
  */
 const shardsOf = (name) => Number(/^\/\/ @shards (\d+)$/m.exec(readFileSync(sourceFileOf(name), "utf8"))?.[1] ?? 0);
 
+/** Of a scene whose file starts with `// @sampled`, `.ci/run` runs every fourth test, and `--all` adds the others. */
+const isSampled = (name) => /^\/\/ @sampled$/m.test(readFileSync(sourceFileOf(name), "utf8"));
+
 /** Names below `dist/test`. The longest files come first, so that no worker is left with one of them in the end. */
 function allTests() {
     const left = Object.keys(folders).map((folder) => `${folder}/`);
@@ -129,9 +132,17 @@ function ciJobs() {
         shardsOf(name) > 0 ? "sharded" : "unsharded",
     );
     const usual = unsharded.filter((name) => !isSlow(name));
+    const { sampled = [], whole } = Object.groupBy(usual.filter(isIntegration), (name) =>
+        isSampled(name) ? "sampled" : "whole",
+    );
+    const sampleJobs = (batch) => [
+        job(false, `TEST_SAMPLE=only ${mocha(batch)} -g ${LONG} --invert`),
+        job(true, `TEST_SAMPLE=rest ${mocha(batch)} -g ${LONG} --invert`),
+    ];
     return [
         ...sharded.flatMap((name) => shardJobs(name, shardsOf(name))),
-        ...batchesOf(usual.filter(isIntegration)).map((batch) => job(false, `${mocha(batch)} -g ${LONG} --invert`)),
+        ...batchesOf(sampled).flatMap(sampleJobs),
+        ...batchesOf(whole).map((batch) => job(false, `${mocha(batch)} -g ${LONG} --invert`)),
         ...batchesOf(usual.filter(hasLong)).map((batch) => job(true, `${mocha(batch)} -g ${LONG}`)),
         ...unsharded.filter(isSlow).map((name) => job(true, mocha([name]))),
     ];

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { RELAY_NAME } from "../../../provider/adapters/ssh/relay-command";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";

@@ -1,3 +1,4 @@
+// @sampled
 /** The cluster reaches its API through something that only the old controllers provide, and all of them are replaced. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";

@@ -1,3 +1,4 @@
+// @sampled
 /** Tests that the Leases in a cluster serialize two concurrent runs of `pulumi up`. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";

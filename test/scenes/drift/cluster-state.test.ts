@@ -1,3 +1,4 @@
+// @sampled
 /** What the drift job says about the cluster as a whole, and that its advice works. */
 import assert from "node:assert/strict";
 import { MkeWorkerPool } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import { objectAt } from "../../../provider/model/raw-object";

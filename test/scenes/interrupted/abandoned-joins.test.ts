@@ -1,3 +1,4 @@
+// @sampled
 /** A run is killed before Pulumi stores a node that it has joined (safety.md 41). */
 import assert from "node:assert/strict";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/identity/recorded-nodes";

@@ -1,3 +1,4 @@
+// @sampled
 /** Runs that are killed after their last write to the host's marker, and before Pulumi saves the state. */
 import assert from "node:assert/strict";
 import { ENVIRONMENT_PATH } from "../../../provider/adapters/k0s/environment";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";

@@ -1,3 +1,4 @@
+// @sampled
 /** An error that passes within a minute does not fail a run. One that lasts does, and no later than that. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";

@@ -1,3 +1,4 @@
+// @sampled
 /** Joins that are retried with a changed program. A killed create leaves no record of its inputs in the state. */
 import assert from "node:assert/strict";
 import { ENVIRONMENT_PATH } from "../../../provider/adapters/k0s/environment";

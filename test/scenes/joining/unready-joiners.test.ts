@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import type { Scene, SceneStart } from "../../world/engine/scene";

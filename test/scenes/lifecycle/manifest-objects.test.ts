@@ -1,3 +1,4 @@
+// @sampled
 /** A run makes k0s delete an object only if an edit removes it from a manifest, or drops the entry that created it. */
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";

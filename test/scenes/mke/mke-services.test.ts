@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { ETCD_MAINTENANCE_PATH } from "../../../provider/stages/membership/etcd-maintenance";
 import { isCordon, serviceActionOf } from "../../world/engine/events";

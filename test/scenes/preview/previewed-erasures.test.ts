@@ -1,3 +1,4 @@
+// @sampled
 /** Pulumi does not call the provider to preview a delete, and a failed run has already stored the new manifest. */
 import assert from "node:assert/strict";
 import { output } from "@pulumi/pulumi";

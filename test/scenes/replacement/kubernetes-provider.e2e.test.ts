@@ -1,3 +1,4 @@
+// @sampled
 /** While the cluster stays the same, no run replaces a Kubernetes provider, or deletes what it has deployed. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

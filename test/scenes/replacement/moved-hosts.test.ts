@@ -1,3 +1,4 @@
+// @sampled
 /** A running machine gets another public name, as after a stop and start, and the program's `host` is corrected. */
 import assert from "node:assert/strict";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";

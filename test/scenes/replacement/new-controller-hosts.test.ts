@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import type { MkeControlPlaneArgs } from "pulumi-mke";
 import { isHostChange, type Matcher, serviceActionOf } from "../../world/engine/events";

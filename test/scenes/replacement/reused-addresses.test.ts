@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { MACHINE_ANNOTATION } from "../../../provider/model/membership/node-identity";
 import type { Scene } from "../../world/engine/scene";

@@ -1,3 +1,4 @@
+// @sampled
 /** A replacement names the settings that the program does not declare, and keeps a node whose settings are needed. */
 import assert from "node:assert/strict";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";

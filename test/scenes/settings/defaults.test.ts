@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { BALANCER_EXCLUSION_LABEL as LABEL } from "../../../provider/decide/host/names";
 import { isEviction, ran, type Scene } from "../../world/engine/scene";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";

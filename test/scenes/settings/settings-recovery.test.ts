@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { atNth, type Matcher, serviceActionOf } from "../../world/engine/events";
 import { leftovers } from "../../world/engine/leftovers";

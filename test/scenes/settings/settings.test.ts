@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { stringify } from "yaml";
 import { withField } from "../../../provider/model/settings/config-fields";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { stringify } from "yaml";

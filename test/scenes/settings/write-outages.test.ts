@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { RESTORE_POINT_PATH } from "../../../provider/model/settings/restore-point";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";

@@ -129,11 +129,11 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
             assertReplaced(scene, before, 3);
         });
 
-        for (const [dropped, ended, suffix] of [
-            ["node", 3, ""],
-            ["node and machine", 4, " @long"],
+        for (const [dropped, ended] of [
+            ["node", 3],
+            ["node and machine", 4],
         ] as const) {
-            it(`keeps the old machine of a dropped ${dropped} until the node has left${suffix}`, async () => {
+            it(`keeps the old machine of a dropped ${dropped} until the node has left @long`, async () => {
                 const { scene, before } = await halfReplaced();
                 const { sim, engine } = scene;
                 // The other two are replaced first, so that only the dropped node can cause the refusal.

@@ -1,3 +1,4 @@
+// @sampled
 /** A local volume on a reachable host needs a rule or a permission, however broken its node is. */
 import assert from "node:assert/strict";
 import type { DrainArgs } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @sampled
 /** A reachable host keeps its data until a rule or a permission gives it up, with or without a claim or a Node. */
 import assert from "node:assert/strict";
 import type { DrainArgs } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import type { Matcher } from "../../world/engine/events";
 import { MOVE_STEPS } from "../../world/engine/move-steps";

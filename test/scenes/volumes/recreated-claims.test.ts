@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { type App, type AppOptions, CLOUDNATIVE_PG, type SimEvent } from "../../world/sim";
 import { isEviction, isReset, type Scene } from "../../world/engine/scene";

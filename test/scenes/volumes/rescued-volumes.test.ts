@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { MOVE_STEPS } from "../../world/engine/move-steps";
 import type { Scene } from "../../world/engine/scene";

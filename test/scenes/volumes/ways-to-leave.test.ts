@@ -1,3 +1,4 @@
+// @sampled
 /** Every way in which a node can leave, against a local volume: each moves the data, refuses, or has the user's permission. */
 import assert from "node:assert/strict";
 import { MkeControllerNode, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @sampled
 /** What a removal finds out before it evicts a pod. */
 import assert from "node:assert/strict";
 import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";

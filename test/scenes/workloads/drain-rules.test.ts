@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { secret } from "@pulumi/pulumi";
 import type { DrainArgs, DrainRule } from "pulumi-mke";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../world/sim";
 import { BALANCER_HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";

@@ -1,3 +1,4 @@
+// @sampled
 import assert from "node:assert/strict";
 import { describeScenes } from "../../world/engine/describe-scenes";
 import type { Matcher } from "../../world/engine/events";

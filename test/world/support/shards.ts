@@ -1,12 +1,14 @@
 /**
  * Mocha root hook that divides the tests between CI jobs. `TEST_SHARD=0/3` runs those of the short list: the
  * tests that are not long, or else the first test. `TEST_SHARD=2/3` runs every third of the others, starting with the second.
+ * Of each file's tests that are not long, `TEST_SAMPLE=only` runs every fourth, and `TEST_SAMPLE=rest` the others.
  */
 import type { Context, Suite } from "mocha";
 
 const LONG = "@long";
+const SAMPLE_STEP = 4;
 
-export const mochaHooks = { beforeAll: keepShard };
+export const mochaHooks = { beforeAll: [keepShard, keepSample] };
 
 /** Returns the long cases that belong to this process's shard. */
 export function inShard<T>(cases: readonly T[]): T[] {
@@ -30,6 +32,18 @@ function keepShard(this: Context): void {
     const ordinary = all.filter((test) => !test.fullTitle().includes(LONG));
     const required = new Set(ordinary.length > 0 ? ordinary : all.slice(0, 1));
     const kept = current.shard === 0 ? required : new Set(inShard(all.filter((test) => !required.has(test))));
+    for (const suite of suites) suite.tests = suite.tests.filter((test) => kept.has(test));
+}
+
+function keepSample(this: Context): void {
+    const part = process.env["TEST_SAMPLE"];
+    if (part === undefined || this.test?.parent === undefined) return;
+    if (part !== "only" && part !== "rest") throw new Error(`TEST_SAMPLE must be "only" or "rest", got "${part}"`);
+    const suites = withDescendants(this.test.parent);
+    const ordinary = suites.flatMap(({ tests }) => tests).filter((test) => !test.fullTitle().includes(LONG));
+    const isKept = (_: unknown, position: number): boolean => (position % SAMPLE_STEP === 0) === (part === "only");
+    const byFile = Map.groupBy(ordinary, ({ file }) => file);
+    const kept = new Set(byFile.values().flatMap((tests) => tests.filter(isKept)));
     for (const suite of suites) suite.tests = suite.tests.filter((test) => kept.has(test));
 }
 

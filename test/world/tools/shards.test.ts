@@ -17,14 +17,15 @@ describe("TEST_SHARD", () => {
         folder = mkdtempSync(join(tmpdir(), "mke-shards-"));
         writeFileSync(join(folder, "suite.js"), SUITE);
         writeFileSync(join(folder, "long.js"), SUITE.replace('run("a");', ""));
+        writeFileSync(join(folder, "short.js"), SUITE.replaceAll(String.raw`\x40long`, ""));
     });
     after(() => rmSync(folder, { recursive: true }));
 
-    function run(TEST_SHARD: string | undefined, file = "suite.js") {
+    function run(TEST_SHARD: string | undefined, file = "suite.js", TEST_SAMPLE?: string) {
         const args = [require.resolve("mocha/bin/mocha.js"), "-r", join(__dirname, "../support/shards.js")];
         return spawnSync(process.execPath, [...args, file], {
             cwd: folder,
-            env: { TEST_SHARD },
+            env: { TEST_SHARD, TEST_SAMPLE },
             encoding: "utf8",
         });
     }
@@ -37,6 +38,12 @@ describe("TEST_SHARD", () => {
     it("requires the first test of a file that has only long tests", () => {
         const ran = ["0/2", "1/2", "2/2"].map((shard) => run(shard, "long.js").stderr);
         assert.deepEqual(ran, ["b", "ce", "d"]);
+    });
+
+    it("divides the tests that are not long between a sample and the rest", () => {
+        const ran = ["only", "rest"].map((part) => run(undefined, "short.js", part).stderr);
+        assert.deepEqual(ran, ["ae", "bcd"]);
+        assert.equal(run(undefined, "suite.js", "only").stderr, "a");
     });
 
     it("rejects a shard that does not exist", () => {

@@ -44,7 +44,9 @@ describe("the test sets", () => {
         const countJobs = (file: string, otherFilter: RegExp): number =>
             jobs.filter((job) => filesOf(job).includes(file) && !otherFilter.test(job)).length;
         // The other shards divide what shard 0 leaves.
-        for (const file of integration.spec) assert.equal(countJobs(file, /SHARD=[1-9]|-g \S+$/), 1, file);
+        for (const file of integration.spec)
+            for (const part of ["only", "rest"])
+                assert.equal(countJobs(file, new RegExp(`SHARD=[1-9]|SAMPLE=${part}|-g \\S+$`)), 1, file);
         for (const file of long.spec) assert.equal(countJobs(file, /SHARD=[1-9]|--invert$/), 1, file);
         for (const file of standard.spec) assert.equal(countJobs(file, /-g \S+$/), 0, file);
         const unknown = jobs.flatMap(filesOf).filter((file) => ![...integration.spec, ...long.spec].includes(file));
