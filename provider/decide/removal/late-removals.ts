@@ -6,7 +6,7 @@ import type { RemovalContext } from "../../model/program/manifest";
 import { versionOfMember } from "../upgrade/controller-versions";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 import type { RecordedNode } from "../identity/recorded-nodes";
-import { controllerRoster, listDropped } from "../inventory/roster";
+import { controllerRoster, listDeparting } from "../inventory/roster";
 import { PLANNING_UPGRADE } from "../upgrade/plan-upgrade";
 import { type Refusal, refuse } from "../plans/refusal";
 
@@ -25,7 +25,7 @@ export function refuseLateRemovals(
 ): Refusal | undefined {
     // A replaced controller leaves before the workers' upgrade.
     const rows = controllerRoster(cluster, prefix, departures).filter(({ resource }) => resource === undefined);
-    const dropped = listDropped(rows).filter((node) => findKeyInComponent(prefix, node) !== undefined);
+    const dropped = listDeparting(rows).filter((node) => findKeyInComponent(prefix, node) !== undefined);
     const blocksWorkerUpgrade = (node: RecordedNode): boolean => {
         const { member } = findNodeAndMember(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;

@@ -68,6 +68,17 @@ describeScenes("the preview of a plain edit", __filename, [
         },
     },
     {
+        title: "passes a minor upgrade if the dropped controller is not targeted, or has left the state",
+        start: { ...START, cp: "c1 c2 c3 c4" },
+        async play(scene) {
+            const edit = { cp: "c1 c2 c3", all: upgradeTo(scene.sim, "v1.37.0+k0s.0") };
+            assert.equal(await scene.preview(edit, { targets: ["cp-n1", "cp-n2", "cp-n3", "pool-n1"] }), "");
+            scene.stack.state.delete("cp-n4");
+            assert.equal(await scene.preview(edit), "");
+            assert.match(scene.log.join("\n"), /one still runs \S+ \(.*c4\)/);
+        },
+    },
+    {
         title: "calls only drift a repair",
         start: { cp: "c1", pools: { pool: "w1" } },
         async play(scene) {
