@@ -24,7 +24,7 @@ import {
 import { currentRetryContext } from "../basics/retry-scope";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
-import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
+import { FAILED_UPGRADE_ADVICE, RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
 import { HELPER_SEARCH } from "./same-cluster";
 import { hostOf } from "./cluster-view";
 import { InvalidYaml, isUnusable, NoLeader, showsNoCluster } from "./unusable-helper";
@@ -46,7 +46,12 @@ export function loneControllerError(host: string, cause: unknown, facts?: HostFa
             ...HELPER_SEARCH,
             host,
             what: `it is the only controller, and it cannot be queried: ${withoutLocation(reasonOf(cause), host, HELPER_SEARCH.stage)}`,
-            advice: certificateValidityAdvice(reasonOf(cause)) ?? repairAdviceOf(cause) ?? START_SOLE_CONTROLLER_ADVICE,
+            advice:
+                certificateValidityAdvice(reasonOf(cause)) ??
+                repairAdviceOf(cause) ??
+                (isUpgrading(facts)
+                    ? [FAILED_UPGRADE_ADVICE, START_SOLE_CONTROLLER_ADVICE]
+                    : START_SOLE_CONTROLLER_ADVICE),
             concern: "lone-controller",
             isTransient:
                 isServerError(cause) ||
@@ -113,6 +118,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         host,
         condition,
         addresses: facts?.addresses,
+        ...(isUpgrading(facts) && { isUpgrading: true }),
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: withoutLocation(reasonOf(error), host),
         retryable: isFailure(error, MAY_PASS),
@@ -135,6 +141,10 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
 /** The controller is unreachable, or denies access. The kind tells which. */
 export function hasNoSession(error: unknown): boolean {
     return comesFrom(error, "login", "lost-host");
+}
+
+function isUpgrading(facts: HostFacts | undefined): boolean {
+    return facts?.marker?.operation?.kind === "upgrade";
 }
 
 function isServerError(error: unknown): boolean {

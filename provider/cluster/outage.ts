@@ -4,7 +4,12 @@ import { adviceText, type ErrorDetails } from "../basics/errors";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import { majority } from "../model/membership/majority";
-import { RESTORE_ADVICE, restoreCommand, SAVE_SURVIVOR_ADVICE } from "../model/membership/start-advice";
+import {
+    FAILED_UPGRADE_ADVICE,
+    RESTORE_ADVICE,
+    restoreCommand,
+    SAVE_SURVIVOR_ADVICE,
+} from "../model/membership/start-advice";
 
 /**
  * - `blank`: no controller is installed.
@@ -22,6 +27,8 @@ export interface ControllerState {
     readonly condition?: ControllerCondition | undefined;
     /** All addresses of the host, if it was probed. */
     readonly addresses?: readonly string[] | undefined;
+    /** The host's marker records an unfinished upgrade. */
+    readonly isUpgrading?: true;
     /** The peer addresses of etcd's voters, if this controller's etcd reports that it has no leader. */
     readonly votersWithoutLeader?: readonly string[] | undefined;
 }
@@ -61,7 +68,7 @@ export function describeOutage(states: readonly ControllerState[]): Outage | und
     const voterCount = voters?.length ?? controllers.length;
     const quorumShortfall = majority(voterCount) - running.length - stopped.length;
     if (quorumShortfall <= 0)
-        return stopped.length > 0 ? describeStoppedControllers(stopped) : describeNotServing(running);
+        return stopped.length > 0 ? describeStoppedControllers(stopped) : describeNotServing(running, controllers);
 
     // Starting the stopped controllers would not restore quorum, so find out which other voters could return.
     const presentHosts = [...running, ...stopped];
@@ -104,11 +111,12 @@ function describeStoppedControllers(stopped: readonly string[]): Outage {
     };
 }
 
-function describeNotServing(running: readonly string[]): Outage {
+function describeNotServing(running: readonly string[], states: readonly ControllerState[]): Outage {
     return {
         what: `k0s is started on ${running.join(", ")}, but the cluster is not serving`,
         advice: adviceText([
             "If k0s has just started, wait a minute.",
+            states.length === 1 && states[0]?.isUpgrading ? FAILED_UPGRADE_ADVICE : undefined,
             "Otherwise check `journalctl -u k0scontroller` on these hosts, and that a majority of etcd's " +
                 "members is running and can connect to each other on port 2380.",
         ]),

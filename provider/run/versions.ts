@@ -10,6 +10,9 @@ import { compareVersions } from "../model/versions/k0s-version";
 import type { NodeOutputs } from "../state/outputs";
 import { parseResourceId, resourceKeyOf } from "./program";
 
+/** For all workers of a run together. */
+const PATIENCE_MS = 10_000;
+
 export interface VersionEntry {
     readonly kind: NodeKind;
     readonly id: string;
@@ -28,9 +31,14 @@ export interface VersionEntry {
 export class Versions {
     /** The clusters whose rollout this run has advanced, until it has named the workers that stay behind. */
     readonly unreported = new Set<string | undefined>();
-    /** When workers stop waiting for Pulumi to start the controllers' updates, as a `performance.now()` value. */
-    patienceEndsAt: number | undefined;
+    /** A `performance.now()` value. */
+    private patienceEndsAt: number | undefined;
     private readonly entries = { controller: new Map<string, VersionEntry>(), worker: new Map<string, VersionEntry>() };
+
+    /** Whether workers still wait for Pulumi to start the controllers' updates. They may hold the slots that those need. */
+    isPatient(): boolean {
+        return performance.now() < (this.patienceEndsAt ??= performance.now() + PATIENCE_MS);
+    }
 
     record(entry: VersionEntry): void {
         const entries = this.entries[entry.kind];

@@ -34,6 +34,9 @@ export const START_SOLE_CONTROLLER_ADVICE = adviceText([
     ALTERNATIVES_ADVICE,
 ]);
 
+export const FAILED_UPGRADE_ADVICE =
+    "If the upgrade has left the only controller down, revert `k0s.version` and run `pulumi up`, which rolls it back if that is safe.";
+
 export const MISSING_ETCD_DATA_ADVICE = adviceText([
     "Do not start k0s on it. Mount the disk that has its etcd data.",
     SAVE_SURVIVOR_ADVICE,

@@ -78,7 +78,8 @@ export async function recoverLoneController<T>(
 export function awaitLoneController({ run, inputs, state }: ManagedNode, error: MkeError): RetryRequest | undefined {
     const [controller, ...others] = run.versions.listInCluster("controller", state.clusterId);
     if (inputs.role !== "worker" || controller === undefined || others.length > 0) return undefined;
-    if (controller.step !== "planned" && controller.step !== "updating") return undefined;
+    if (controller.step !== "updating" && !(controller.step === "planned" && run.versions.isPatient()))
+        return undefined;
     const beforeRetry = async (): Promise<undefined> => {
         await sleep(RETRY_MS);
         return waitForOtherOperations(() => [...run.startingAlone], logOf(inputs));

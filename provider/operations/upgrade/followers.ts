@@ -30,9 +30,6 @@ import type { UpdateRequest, UpdateResult } from "../update/update-attempt";
 import { readOwnCluster } from "./read-cluster";
 import { withTargetVersion } from "./target-version";
 
-/** How long the workers of a run wait, in all, for Pulumi to start the controllers' updates. */
-const PATIENCE_MS = 10_000;
-
 /** `runUpdate` for a worker that is due for an upgrade. */
 export async function updateAfterControllers(request: UpdateRequest): Promise<UpdateResult> {
     const { run, olds, newInputs } = request;
@@ -47,8 +44,7 @@ export async function updateAfterControllers(request: UpdateRequest): Promise<Up
         // Until Pulumi shows a controller that an earlier run has upgraded, the program may have reverted its version.
         const awaited = listOutstandingControllers(run, olds.clusterId, { includesUpgraded: true });
         if (awaited.length === 0) return [];
-        const isPatient = performance.now() < (run.versions.patienceEndsAt ??= performance.now() + PATIENCE_MS);
-        if (isPatient) return awaited;
+        if (run.versions.isPatient()) return awaited;
         return listAwaited().every((node) => entryOf(run, node)?.step === "updating") ? listAwaited() : [];
     };
     await waitForOtherOperations(

@@ -69,7 +69,7 @@ async function requireOldBinary(
         stage: STAGE,
         host: target.address,
         what: `${previousBinaryPath(binary)} is no longer k0s ${to}`,
-        advice: `Put that version there, or set \`k0s.version\` to ${from} again. Then run \`pulumi up\`.`,
+        advice: `Put that version there, or fix the cause of the failure and set \`k0s.version\` to ${from} again. Then run \`pulumi up\`.`,
         topic: "upgrade-failed",
     });
 }
