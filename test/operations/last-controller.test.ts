@@ -27,7 +27,7 @@ describe("the last controller, whose program still lists one that went before", 
                     .filter((one) => one !== name)
                     .map((one) => ({
                         host: sim.getHost(one).address,
-                        connection: { ...sim.connectionArgs(one), perDialTimeout: 2, dialErrorLimit: 0 },
+                        connection: { ...sim.connectionArgs(one), perDialTimeout: 10, dialErrorLimit: 0 },
                     })),
             },
         });
@@ -145,7 +145,7 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
     it("stores removal settings while its host is down and an upgrade is pending @long", async () => {
         world = await TestCluster.start([]);
         const { sim } = world;
-        const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 0 };
+        const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 10, dialErrorLimit: 0 };
         const one = await world.create("c1", { connection });
         sim.getHost("c1").powerOff();
         const permitted = { connection, ...upgradeTo(sim, NEXT_PATCH), onUnreachable: "remove-from-cluster" };

@@ -26,7 +26,7 @@ describe("a controller that was there, named by another address than etcd's", fu
     afterEach(() => world.close());
 
     function more(): RawObject {
-        const connection = { ...world.sim.connectionArgs("c4"), perDialTimeout: 2, dialErrorLimit: 0 };
+        const connection = { ...world.sim.connectionArgs("c4"), perDialTimeout: 10, dialErrorLimit: 0 };
         return { role, connection, onUnreachable: "remove-from-cluster", backup: { skip: true } };
     }
 

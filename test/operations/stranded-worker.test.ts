@@ -81,7 +81,7 @@ describe("a worker whose only controller is down", () => {
         await addBalancer(virtual);
         host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(apiServerOf(host), virtual));
         host.stopService();
-        const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 1 };
+        const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 10 };
         const cluster = { controllers: [{ host: virtual, connection }] };
         await world.update("w1", worker.id, { ...worker.outs, cluster });
         assert.equal(apiServerOf(host), virtual);

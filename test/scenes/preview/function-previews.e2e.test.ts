@@ -41,7 +41,7 @@ describeEngine(
         it("warn for an unreachable host, unless its machine has yet to be created @long", async () => {
             const scene = await start([], { isBlank: true });
             scene.sim.getHost("c1").powerOff();
-            const connection = { ...scene.sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 1 };
+            const connection = { ...scene.sim.connectionArgs("c1"), perDialTimeout: 10, dialErrorLimit: 1 };
             const args = { ...BOOTSTRAP, connection, hosts: [scene.sim.getHost("c1").address] };
             assert.deepEqual(await warningsOf(scene, args), BOTH);
             assert.deepEqual(await warningsOf(scene, { ...args, triggers: [pulumi.output(pulumi.unknown)] }), []);

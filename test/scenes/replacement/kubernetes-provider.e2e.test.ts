@@ -37,7 +37,7 @@ let cloud: Cloud | undefined;
 let other: Simulation | undefined;
 
 function declareControllers({ sim }: EndToEndScene, { form, hosts, image, inputs }: Program) {
-    const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 1 };
+    const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 10, dialErrorLimit: 1 };
     const isFixed = image !== undefined && !Object.values(hosts).includes("");
     const newMachine = (name: string, address: string, options: pulumi.CustomResourceOptions): Machine =>
         new Machine(

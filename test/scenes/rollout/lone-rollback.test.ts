@@ -45,7 +45,9 @@ describeScenes("the only controller is down", __filename, [
         start: { ...ONE, role: "controller" },
         async play(scene) {
             await leaveDown(scene, MINOR);
-            const onOutput = (text: string): void => void (text.includes("is rolled back") && scene.kill());
+            const onOutput = (text: string): void => {
+                if (text.includes("is rolled back")) scene.kill();
+            };
             await scene.tryUp(at(scene, K0S_VERSION), { onOutput });
             assert.notEqual(versionsOf(scene)[0], K0S_VERSION);
             await scene.wait(LOCK_EXPIRY);

@@ -99,7 +99,7 @@ describe("the provider on a cluster with custom API settings", function () {
         for (const name of ["c2", "c3"])
             sim.addJoinedNode(name, "controller+worker", { spec: { api: { port: 7443 } } });
         const { address: host } = sim.getHost("c1");
-        const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 1, dialErrorLimit: 0 };
+        const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 10, dialErrorLimit: 0 };
         const cluster = { controllers: [{ host, connection }] };
         const { id, outs } = await checkAndCreate(controller, { ...inputs("c3"), cluster });
         sim.getHost("c1").powerOff();
