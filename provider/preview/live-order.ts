@@ -47,11 +47,11 @@ export function warnOfUpgradeAfterAdoption({ earlierSteps, report }: LivePreview
  * preview learns only from each worker's own inputs.
  */
 export function recordUpgradeStart({ run, earlierSteps }: LivePreviewContext, { inputs, cluster }: Facts): void {
-    const component = run.program.componentOf(inputs);
-    if (component === undefined) return;
+    const prefix = run.program.componentOf(inputs)?.prefix;
+    if (prefix === undefined) return;
+    const start = { prefix, cluster, host: inputs.host, refusals: new Map<string, undefined>() };
     for (const { kind, owner, links = [] } of run.program.nodes())
-        if (kind === "worker" && links.includes(component.prefix))
-            earlierSteps.upgradeStartsByWorker.set(owner, { component, cluster, host: inputs.host });
+        if (kind === "worker" && links.includes(prefix)) earlierSteps.upgradeStartsByWorker.set(owner, start);
 }
 
 /** Reports that the controller of `recordUpgradeStart` would refuse this worker's version. Contacts no host. */
@@ -60,7 +60,9 @@ export function checkWorkerVersion({ run, earlierSteps, report }: LivePreviewCon
     const target = upgradeTarget(inputs);
     // A follower waits for the next run instead.
     if (start === undefined || target === undefined || isFollower(inputs)) return;
-    const departures = run.departures(start.cluster.helperController.clusterId);
-    const refusal = refuseLateRemovals(start.component.prefix, [target], start.cluster, departures);
+    const { prefix, cluster, refusals } = start;
+    const refusal = refusals.getOrInsertComputed(target, () =>
+        refuseLateRemovals(prefix, [target], cluster, run.departures(cluster.helperController.clusterId)),
+    );
     if (refusal !== undefined) report.addRefusal("the upgrade", start.host, refusal, { earlierSteps: [] });
 }

@@ -6,11 +6,11 @@
 import type { MembershipChanges } from "../decide/preview/live-preview";
 import type { LimitedRemoval } from "../decide/preview/minimum";
 import type { FutureNode } from "../decide/join/future-joins";
+import type { Refusal } from "../decide/plans/refusal";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { ControllerAddress } from "../model/inputs";
 import type { DepartingNode } from "../model/program/intent";
-import type { Component } from "../run/program";
 import type { PlannedChange } from "./planned-change";
 
 /** The predicted effect of one Pulumi step (a create, update or delete) on its cluster. */
@@ -29,8 +29,10 @@ export interface PredictedStep {
 /** The controller at `host` starts the upgrade of its control plane. */
 interface UpgradeStart {
     readonly host: string;
-    readonly component: Component;
+    readonly prefix: string;
     readonly cluster: ClusterFacts;
+    /** By a worker's target version. A pool shares one verdict, which takes a pass over the whole program. */
+    readonly refusals: Map<string, Refusal | undefined>;
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { HostFacts, UpgradeOrigin } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { parseVersion } from "../../model/versions/k0s-version";
+import { haveSameMinor } from "../../model/versions/undrained-upgrade";
 import { ownershipMarkerOf } from "../identity/identity";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 import { refuse, type Refusal } from "../plans/refusal";
@@ -44,7 +44,7 @@ export function planRollback(
     if (isRunning && inputs.upgrade === "never") return undefined;
     if (desiredVersion !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;
-    if (hasOldProcess || isSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
+    if (hasOldProcess || haveSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
     const { executables } = origin;
     if (isRunning) return refuseRollback(change, `k0s ${from} has already started`);
     return executables === undefined
@@ -52,16 +52,33 @@ export function planRollback(
         : { ...change, expectedChecksums: executables };
 }
 
+/** The upgrade has left k0s down, and only a revert of `k0s.version` permits its rollback. */
+interface RevertNeeded extends Pick<Rollback, "from" | "to"> {
+    readonly kind: "needs-revert";
+}
+
+/**
+ * For a cluster's only controller, once k0s has had its time to start. A patch release is always rolled back, and a
+ * minor version only after a revert. Returns undefined if no upgrade can be the cause.
+ */
+export function planLoneRollback(
+    host: HostFacts,
+    inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
+): Rollback | Refusal | RevertNeeded | undefined {
+    const [from, to] = [installedVersion(host), ownershipMarkerOf(host)?.operation?.origin?.version];
+    if (from === undefined || to === undefined || from === to || host.status.state === "responding") return undefined;
+    const k0s = haveSameMinor(from, to) ? { ...inputs.k0s, version: to } : inputs.k0s;
+    return planRollback(host, { ...inputs, k0s }) ?? { kind: "needs-revert", from, to };
+}
+
 /**
  * Whether an upgrade must record the checksums of `origin` now. Only a rollback across minor versions reads them, and
  * they prove nothing once another minor version has been installed.
  */
 export function needsChecksums(origin: UpgradeOrigin, { from, to }: VersionChange): boolean {
-    return origin.executables === undefined && isSameMinor(from, origin.version) && !isSameMinor(to, origin.version);
-}
-
-function isSameMinor(version: string, other: string): boolean {
-    return parseVersion(version)?.minor === parseVersion(other)?.minor;
+    return (
+        origin.executables === undefined && haveSameMinor(from, origin.version) && !haveSameMinor(to, origin.version)
+    );
 }
 
 export function refuseRollback({ from, to }: VersionChange, reason: string): Refusal {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { isFailure, MAY_PASS, NO_CLUSTER } from "../../basics/errors";
 import { withoutWaiting } from "../../basics/retry-scope";
@@ -6,7 +5,7 @@ import { isBriefOutage } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
 import { awaitsControllerAddresses, awaitsWorkers } from "../inventory/previous-controllers";
 import { awaitLoneController, recoverLoneController } from "./lone-controller";
-import type { RoundOutcome } from "./retry-policy";
+import { retryOnceHelperRuns, type RoundOutcome } from "./retry-policy";
 import {
     listHelperCandidates,
     type ManagedNode,
@@ -18,9 +17,6 @@ import {
 import { logOf } from "./target";
 import type { AbandonClusterHandler } from "./task";
 import { openAfterWriteOutage } from "./write-outage";
-
-/** Milliseconds between attempts to connect to a controller that is joining. */
-const JOIN_RETRY_MS = 5_000;
 
 /**
  * Opens the connections (a `Session`) for one round of the reconcile loop. The provider reaches etcd and the Kubernetes
@@ -63,7 +59,7 @@ export async function connectOrRequestRetry<T>(
             (mayLearnOfCluster && isFailure(error, NO_CLUSTER)) ||
             (mayLearnSecretHosts && isFailure(error, "secret-hosts"));
         if (isTooEarly || (purpose === "change" && run.inFlight.hasClaimed(otherControllers)))
-            return { retryReason: "helper-joins", error, beforeRetry: () => sleep(JOIN_RETRY_MS, undefined) };
+            return retryOnceHelperRuns(error);
         // Suppose that the run removes the last two controllers, c1 and c2. The removal of c1 may start while c2 is
         // only partly removed. Wait until c2 is gone, then retry.
         const clusterId = state.clusterId ?? inputs.cluster.id;

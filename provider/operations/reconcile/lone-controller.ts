@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { classify } from "../../basics/concerns";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { type MkeError, recover, RefusedError } from "../../basics/errors";
@@ -12,7 +11,7 @@ import type { HostContext } from "../../stages/operation";
 import { ownerContextOf } from "../../stages/owner-context";
 import { reprobe } from "../../stages/reprobe";
 import { stage } from "../../stages/stage";
-import type { RetryRequest, RoundOutcome } from "./retry-policy";
+import { retryOnceHelperRuns, type RetryRequest, type RoundOutcome } from "./retry-policy";
 import { type ManagedNode, withSession } from "./session";
 import { hostContextOf, logOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
@@ -20,8 +19,6 @@ import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { startService } from "../../stages/service/install-service";
 import { knownVersionsOf } from "../../decide/host/known-versions";
 import { requireStartable } from "../../stages/service/require-startable";
-
-const RETRY_MS = 5_000;
 
 /**
  * Handles a cluster whose only ("lone") controller is reachable over SSH, but whose API is down. Operations need the
@@ -68,8 +65,9 @@ export async function recoverLoneController<T>(
         });
     };
     const beforeRetry = (): Promise<undefined> => {
-        node.run.startingAlone.add(node.inputs.host);
-        return startAndWait().finally(() => node.run.startingAlone.delete(node.inputs.host));
+        const { startingAlone } = node.run.clusterOf(node.state.clusterId);
+        startingAlone.add(node.inputs.host);
+        return startAndWait().finally(() => startingAlone.delete(node.inputs.host));
     };
     return { retryReason: "started-alone", error, beforeRetry };
 }
@@ -80,11 +78,8 @@ export function awaitLoneController({ run, inputs, state }: ManagedNode, error: 
     if (inputs.role !== "worker" || controller === undefined || others.length > 0) return undefined;
     if (controller.step !== "updating" && !(controller.step === "planned" && run.versions.isPatient()))
         return undefined;
-    const beforeRetry = async (): Promise<undefined> => {
-        await sleep(RETRY_MS);
-        return waitForOtherOperations(() => [...run.startingAlone], logOf(inputs));
-    };
-    return { retryReason: "helper-joins", error, beforeRetry };
+    const { startingAlone } = run.clusterOf(state.clusterId);
+    return retryOnceHelperRuns(error, () => waitForOtherOperations(() => [...startingAlone], logOf(inputs)));
 }
 
 /** Polls until a connection to the cluster succeeds. */

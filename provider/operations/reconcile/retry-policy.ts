@@ -4,6 +4,7 @@
  * parallel, so the cluster can change during a round. For example, w1 is about to join through the helper c1 when the
  * same run removes c1. The operation on w1 then starts a new round through c2.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { isFailure, isTransient, MAY_PASS, type MkeError, OUTAGE, reasonOf, RefusedError } from "../../basics/errors";
 import { OutageWait } from "../../basics/retry";
 import { type RetryScope } from "../../basics/retry-scope";
@@ -77,6 +78,14 @@ export interface RetryRequest {
     readonly beforeRetry?: () => Promise<MkeError | undefined>;
     /** Thrown once the retries are used up. Without an error, `maxRetries` is not enforced. */
     readonly error?: MkeError;
+}
+
+/** Milliseconds between attempts to connect to a controller that is joining or starting. */
+const JOIN_RETRY_MS = 5_000;
+
+/** The "helper-joins" request. `afterPause` may wait longer without using up retries. */
+export function retryOnceHelperRuns(error: MkeError, afterPause?: () => Promise<undefined>): RetryRequest {
+    return { retryReason: "helper-joins", error, beforeRetry: () => sleep(JOIN_RETRY_MS, undefined).then(afterPause) };
 }
 
 export interface RefusedOutcome {
