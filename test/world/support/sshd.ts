@@ -99,7 +99,8 @@ export class TestSshd {
 
     stop(): void {
         this.daemon.kill("SIGTERM");
-        rmSync(this.directory, { recursive: true, force: true });
+        // The process of a new connection opens the log again, which may create it during the removal.
+        rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 });
     }
 
     /** Watches the log instead of connecting, because another process may have taken the port. */
