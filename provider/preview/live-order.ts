@@ -9,6 +9,7 @@ import type { NodeInputs } from "../model/inputs";
 import { isOlder } from "../model/versions/k0s-version";
 import { isFollower, upgradeTarget } from "../model/versions/upgrade";
 import type { LivePreviewContext } from "./live-report";
+import type { UpgradeStart } from "./live-steps";
 import { precedesThirdController, SECOND_RUN, THIRD_CONTROLLER_WARNING } from "./second-run";
 
 /** Call for each in-place update. Returns when it takes place, if it waits for another controller's join or second run. */
@@ -49,7 +50,7 @@ export function warnOfUpgradeAfterAdoption({ earlierSteps, report }: LivePreview
 export function recordUpgradeStart({ run, earlierSteps }: LivePreviewContext, { inputs, cluster }: Facts): void {
     const prefix = run.program.componentOf(inputs)?.prefix;
     if (prefix === undefined) return;
-    const start = { prefix, cluster, host: inputs.host, refusals: new Map<string, undefined>() };
+    const start: UpgradeStart = { prefix, cluster, host: inputs.host, refusals: new Map() };
     for (const { kind, owner, links = [] } of run.program.nodes())
         if (kind === "worker" && links.includes(prefix)) earlierSteps.upgradeStartsByWorker.set(owner, start);
 }

@@ -27,7 +27,7 @@ export interface PredictedStep {
 }
 
 /** The controller at `host` starts the upgrade of its control plane. */
-interface UpgradeStart {
+export interface UpgradeStart {
     readonly host: string;
     readonly prefix: string;
     readonly cluster: ClusterFacts;
