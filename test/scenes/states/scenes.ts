@@ -50,6 +50,8 @@ export interface StateScenario {
     readonly isBootstrapped?: true;
     /** The `k0s.version` that the components upgrade to, after a first run with the simulation's default version. */
     readonly upgradesTo?: string;
+    /** Only the control plane has that version, and no node has the input `upgrade`. */
+    readonly hasFollower?: true;
     /** Runs the upgrade for the workers first, which defer, and then for the controllers only. */
     readonly defersWorkers?: true;
     /** The pool's maintenance, which a second run adds. */
@@ -159,6 +161,14 @@ export const SCENES = {
         ...JOINED,
         components: "records",
         upgradesTo: UPGRADE_TARGET,
+        failsAt: "swap-binary",
+        status: { ...JOINED.status, w1: "degraded" },
+    },
+    "follower-failed": {
+        ...JOINED,
+        components: "records",
+        upgradesTo: UPGRADE_TARGET,
+        hasFollower: true,
         failsAt: "swap-binary",
         status: { ...JOINED.status, w1: "degraded" },
     },
@@ -299,18 +309,20 @@ function clusterArgs({ controllers, workers }: StateScenario, connection: Connec
 }
 
 export function declareComponents(scene: StateScenario, connection: ConnectionArgs, moved: Moved = {}): Resource[] {
-    const { controllers, workers, components, isBootstrapped = false, upgradesTo } = scene;
+    const { controllers, workers, components, isBootstrapped = false, upgradesTo, hasFollower = false } = scene;
     const isRecords = components === "records";
+    const version = upgradesTo !== undefined && { k0s: { version: upgradesTo } };
     const common = (names: readonly Machine[]) => ({
         hosts: isRecords
             ? Object.fromEntries(names.map((name) => [name, MACHINES[moved[name] ?? name]]))
             : names.map((name) => MACHINES[name]),
         connection,
         preflight: { os: false, minDiskMiB: false as const },
-        ...(upgradesTo !== undefined && { upgrade: "in-place" as const, k0s: { version: upgradesTo } }),
+        ...(version && !hasFollower && { upgrade: "in-place" as const, ...version }),
     });
     const { cluster, nodes } = new MkeControlPlane("controller", {
         ...common(controllers),
+        ...version,
         ...(scene.hasManifests === true && { files: MANIFEST_FILES }),
         ...(scene.hasAnnotation === true && { annotations: { [ANNOTATION.key]: ANNOTATION.declared } }),
         ...(scene.hasUnloadedSetting && { k0sConfig: WORKER_SETTING }),
