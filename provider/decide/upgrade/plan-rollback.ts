@@ -28,28 +28,8 @@ export function planRollback(
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
     mayRestart = false,
 ): Rollback | Refusal | undefined {
-    // The marker records an unfinished upgrade. The record's `origin` holds the k0s version and the checksums from
-    // before that upgrade.
-    const record = ownershipMarkerOf(host)?.operation;
-    const origin = record?.kind === "upgrade" ? record.origin : undefined;
-    // A killed run may have replaced the binary of a k0s that still runs. A restart for the settings must not start it.
-    const hasOldProcess = host.status.state === "responding" && host.status.version === origin?.version;
-    const from = hasOldProcess && mayRestart ? host.nextStart?.version : installedVersion(host);
-    const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
-    if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
-    const isRunning = host.status.state === "responding" && !hasOldProcess;
-    // A running k0s is rolled back only if the program sets the old version, and permits upgrades. A k0s that
-    // is down is rolled back if `k0s.version` is the old version or is unset.
-    const desiredVersion = inputs.k0s.version ?? (isRunning ? undefined : origin.version);
-    if (isRunning && inputs.upgrade === "never") return undefined;
-    if (desiredVersion !== origin.version) return undefined;
-    const change = { kind: "rollback", from, to: origin.version, binary } as const;
-    if (hasOldProcess || haveSameMinor(from, change.to)) return { ...change, expectedChecksums: undefined };
-    const { executables } = origin;
-    if (isRunning) return refuseRollback(change, `k0s ${from} has already started`);
-    return executables === undefined
-        ? refuseRollback(change, `nothing proves that k0s ${from} never started`)
-        : { ...change, expectedChecksums: executables };
+    const upgrade = findUnfinishedUpgrade(host, inputs.role, mayRestart);
+    return upgrade !== undefined && isReverted(upgrade, inputs) ? planUndo(upgrade) : undefined;
 }
 
 /** The upgrade has left k0s down, and only a revert of `k0s.version` permits its rollback. */
@@ -65,10 +45,57 @@ export function planLoneRollback(
     host: HostFacts,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
 ): Rollback | Refusal | RevertNeeded | undefined {
-    const [from, to] = [installedVersion(host), ownershipMarkerOf(host)?.operation?.origin?.version];
-    if (from === undefined || to === undefined || from === to || host.status.state === "responding") return undefined;
-    const k0s = haveSameMinor(from, to) ? { ...inputs.k0s, version: to } : inputs.k0s;
-    return planRollback(host, { ...inputs, k0s }) ?? { kind: "needs-revert", from, to };
+    const upgrade = findUnfinishedUpgrade(host, inputs.role, false);
+    if (upgrade?.process !== "none") return undefined;
+    const { from, to } = upgrade.change;
+    const isPermitted = haveSameMinor(from, to) || isReverted(upgrade, inputs);
+    return isPermitted ? planUndo(upgrade) : { kind: "needs-revert", from, to };
+}
+
+/** An upgrade that the marker records, and that has replaced the binary. */
+interface UnfinishedUpgrade {
+    /** The way back. */
+    readonly change: VersionChange;
+    readonly executables: UpgradeOrigin["executables"];
+    /** Which version of k0s responds. */
+    readonly process: "old" | "new" | "none";
+}
+
+function findUnfinishedUpgrade(
+    host: HostFacts,
+    role: NodeInputs["role"],
+    mayRestart: boolean,
+): UnfinishedUpgrade | undefined {
+    const record = ownershipMarkerOf(host)?.operation;
+    if (record?.kind !== "upgrade" || record.origin === undefined) return undefined;
+    const { version: to, executables } = record.origin;
+    const { status } = host;
+    const process = status.state !== "responding" ? "none" : status.version === to ? "old" : "new";
+    // A killed run may have replaced the binary of a k0s that still runs. A restart for the settings must not start it.
+    const from = process === "old" && mayRestart ? host.nextStart?.version : installedVersion(host);
+    const binary = host.units[nodeKindOf(role)]?.args[0];
+    if (from === undefined || binary === undefined || from === to) return undefined;
+    return { change: { from, to, binary }, executables, process };
+}
+
+/**
+ * A new k0s that runs is rolled back only if the program sets the old version, and permits upgrades. Otherwise
+ * `k0s.version` may be unset too.
+ */
+function isReverted({ change, process }: UnfinishedUpgrade, inputs: Pick<NodeInputs, "upgrade" | "k0s">): boolean {
+    const { version } = inputs.k0s;
+    if (process === "new") return version === change.to && inputs.upgrade !== "never";
+    return version === change.to || version === undefined;
+}
+
+function planUndo({ change, executables, process }: UnfinishedUpgrade): Rollback | Refusal {
+    const { from, to } = change;
+    if (process === "old" || haveSameMinor(from, to))
+        return { kind: "rollback", ...change, expectedChecksums: undefined };
+    if (process === "new") return refuseRollback(change, `k0s ${from} has already started`);
+    return executables === undefined
+        ? refuseRollback(change, `nothing proves that k0s ${from} never started`)
+        : { kind: "rollback", ...change, expectedChecksums: executables };
 }
 
 /**
