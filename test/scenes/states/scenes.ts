@@ -318,7 +318,7 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
             : names.map((name) => MACHINES[name]),
         connection,
         preflight: { os: false, minDiskMiB: false as const },
-        ...(version && !hasFollower && { upgrade: "in-place" as const, ...version }),
+        ...(version && !hasFollower && { upgrade: "in-place" as const }),
     });
     const { cluster, nodes } = new MkeControlPlane("controller", {
         ...common(controllers),
@@ -331,6 +331,7 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
     });
     const pool = new MkeWorkerPool("worker", {
         ...common(workers),
+        ...(!hasFollower && version),
         cluster,
         ...(isRecords && { maxUnavailable: scene.maxUnavailable ?? "25%" }),
         ...(scene.restartTriggers && { restartTriggers: scene.restartTriggers }),
