@@ -34,6 +34,7 @@ const USUAL: ScriptVariables = {
     PROGRAM: "/run/fake/k0s",
     SERVICE: "k0sworker",
     ROLE: "worker",
+    SCOPE: "all",
     OWNER: "0:0",
     OWNERS: "0600 0:0 /var/lib/there/file",
     MODE: "0600",

@@ -580,6 +580,7 @@ peer) parts='machine services installation' ;;
 machine) parts=machine ;;
 status) parts=services ;;
 processes) parts='services controller_processes running_unit' ;;
+*) fail "unknown scope: $SCOPE" ;;
 esac
 for part in $parts; do "$part"; done
 emit end ''
