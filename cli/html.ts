@@ -96,7 +96,7 @@ function renderList(title: string, items: readonly string[]): Markup {
 
 const STYLE = markup`
 :root { color-scheme: light dark; --line: #8888; --fine: #1a7f37; --drift: #9a6700; --wrong: #cf222e; }
-@media (prefers-color-scheme: dark) { :root { --fine: #3fb950; --drift: #d29922; --wrong: #f85149; } }
+@media screen and (prefers-color-scheme: dark) { :root { --fine: #3fb950; --drift: #d29922; --wrong: #f85149; } }
 body { font: 16px/1.5 system-ui, sans-serif; margin: 0; overflow-wrap: anywhere; }
 main { max-width: 70rem; margin: auto; padding: 1rem; }
 h1, h3, h4, ul, ol, p { margin: .4rem 0; }
