@@ -37,7 +37,7 @@ async function failFirstController(operator: Operator): Promise<string> {
 /** Upgrades the controller twice without its worker, then asks the worker to catch up in one step. */
 async function leaveWorkerBehind(operator: Operator): Promise<void> {
     const { sim } = operator;
-    await operator.adopt("w1", { triggers: ["first"] });
+    await operator.adopt("w1", { triggers: ["first"], upgrade: "never" });
     await operator.adopt("c1");
     for (const version of [PREVIOUS, K0S_VERSION]) await operator.adopt("c1", upgradeTo(sim, version));
     operator.declare("w1", upgradeTo(sim, K0S_VERSION));
