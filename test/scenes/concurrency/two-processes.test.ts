@@ -11,7 +11,8 @@ import { nodeInputsFor } from "../../world/sim/node-inputs";
 const CONTROL_PLANE = "pulumi-mke-control-plane";
 /** The Lease durations are short enough for a test to wait for expiry, and long enough that a slow process keeps its lock. */
 const LOCKS = { leaseSeconds: 10, joinLeaseSeconds: 90 };
-const SPEED = 20;
+/** A blocked k0s exits every 100 simulated seconds, and its second exit fails the join. An outage must end well before. */
+const SPEED = 5;
 
 /** The processes share only the cluster. */
 describe("two provider processes on one cluster", function () {
