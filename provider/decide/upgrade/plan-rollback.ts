@@ -46,7 +46,7 @@ export function planLoneRollback(
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
 ): Rollback | Refusal | RevertNeeded | undefined {
     const upgrade = findUnfinishedUpgrade(host, inputs.role, false);
-    if (upgrade?.process !== "none") return undefined;
+    if (upgrade?.responding !== "none") return undefined;
     const { from, to } = upgrade.change;
     const isPermitted = haveSameMinor(from, to) || isReverted(upgrade, inputs);
     return isPermitted ? planUndo(upgrade) : { kind: "needs-revert", from, to };
@@ -58,7 +58,7 @@ interface UnfinishedUpgrade {
     readonly change: VersionChange;
     readonly executables: UpgradeOrigin["executables"];
     /** Which version of k0s responds. */
-    readonly process: "old" | "new" | "none";
+    readonly responding: "old" | "new" | "none";
 }
 
 function findUnfinishedUpgrade(
@@ -70,29 +70,29 @@ function findUnfinishedUpgrade(
     if (record?.kind !== "upgrade" || record.origin === undefined) return undefined;
     const { version: to, executables } = record.origin;
     const { status } = host;
-    const process = status.state !== "responding" ? "none" : status.version === to ? "old" : "new";
+    const responding = status.state !== "responding" ? "none" : status.version === to ? "old" : "new";
     // A killed run may have replaced the binary of a k0s that still runs. A restart for the settings must not start it.
-    const from = process === "old" && mayRestart ? host.nextStart?.version : installedVersion(host);
+    const from = responding === "old" && mayRestart ? host.nextStart?.version : installedVersion(host);
     const binary = host.units[nodeKindOf(role)]?.args[0];
     if (from === undefined || binary === undefined || from === to) return undefined;
-    return { change: { from, to, binary }, executables, process };
+    return { change: { from, to, binary }, executables, responding };
 }
 
 /**
  * A new k0s that runs is rolled back only if the program sets the old version, and permits upgrades. Otherwise
  * `k0s.version` may be unset too.
  */
-function isReverted({ change, process }: UnfinishedUpgrade, inputs: Pick<NodeInputs, "upgrade" | "k0s">): boolean {
+function isReverted({ change, responding }: UnfinishedUpgrade, inputs: Pick<NodeInputs, "upgrade" | "k0s">): boolean {
     const { version } = inputs.k0s;
-    if (process === "new") return version === change.to && inputs.upgrade !== "never";
+    if (responding === "new") return version === change.to && inputs.upgrade !== "never";
     return version === change.to || version === undefined;
 }
 
-function planUndo({ change, executables, process }: UnfinishedUpgrade): Rollback | Refusal {
+function planUndo({ change, executables, responding }: UnfinishedUpgrade): Rollback | Refusal {
     const { from, to } = change;
-    if (process === "old" || haveSameMinor(from, to))
+    if (responding === "old" || haveSameMinor(from, to))
         return { kind: "rollback", ...change, expectedChecksums: undefined };
-    if (process === "new") return refuseRollback(change, `k0s ${from} has already started`);
+    if (responding === "new") return refuseRollback(change, `k0s ${from} has already started`);
     return executables === undefined
         ? refuseRollback(change, `nothing proves that k0s ${from} never started`)
         : { kind: "rollback", ...change, expectedChecksums: executables };
