@@ -11,8 +11,7 @@ import { nodeInputsFor } from "../../world/sim/node-inputs";
 const CONTROL_PLANE = "pulumi-mke-control-plane";
 /** The Lease durations are short enough for a test to wait for expiry, and long enough that a slow process keeps its lock. */
 const LOCKS = { leaseSeconds: 10, joinLeaseSeconds: 90 };
-/** A blocked k0s exits every 100 simulated seconds, and its second exit fails the join. An outage must end well before. */
-const SPEED = 5;
+const SPEED = 20;
 
 /** The processes share only the cluster. */
 describe("two provider processes on one cluster", function () {
@@ -65,20 +64,17 @@ describe("two provider processes on one cluster", function () {
         );
 
     it("join two controllers one after the other", async () => {
+        // The first join lasts until the second process has requested the lock.
+        const hosts = ["c2", "c3"].map((name) => sim.getHost(name));
+        for (const host of hosts) host.stallsBeforeJoin = true;
         const joining = Promise.all([
             processA.create("controller", inputsFor("c2", "mine")),
             processB.create("controller", inputsFor("c3", "yours")),
         ]);
-        await sim.waitUntil("one process has checked reachability", () =>
-            eitherHasLogged(/checking reachability … \d+ paths/),
-        );
-        // Block the join API, so that the second process requests the lock before the first has finished.
-        for (const name of ["c2", "c3"])
-            sim.getHost("c1").addFirewallRule({ port: 9443, from: sim.getHost(name).address });
         await sim.waitUntil("the other process waits for the lock", () =>
             eitherHasLogged(/waiting for the lock .*held by/),
         );
-        sim.getHost("c1").clearFirewall();
+        for (const host of hosts) host.stallsBeforeJoin = false;
         const [first, second] = await joining;
         assert.ok(first.id && second.id);
         assert.deepEqual(voters(), ["c1", "c2", "c3"]);
@@ -103,12 +99,8 @@ describe("two provider processes on one cluster", function () {
     });
 
     it("keep mutual exclusion during an API outage that exceeds the normal Lease duration", async () => {
+        sim.getHost("c2").stallsBeforeJoin = true;
         const joining = processA.create("controller", inputsFor("c2", "mine"));
-        await sim.waitUntil("the first process has checked reachability", () =>
-            hasLogged(processA, /checking reachability … \d+ paths/),
-        );
-        // Block the join API, so that the join lasts until the test unblocks it.
-        sim.getHost("c1").addFirewallRule({ port: 9443, from: sim.getHost("c2").address });
         await sim.waitUntil(
             "c2 starts",
             () => lease(CONTROL_PLANE)?.spec?.["leaseDurationSeconds"] === LOCKS.joinLeaseSeconds,
@@ -125,7 +117,7 @@ describe("two provider processes on one cluster", function () {
             () => sim.now > since + (LOCKS.leaseSeconds + 1) * SPEED,
         );
         sim.getHost("c1").hangEtcd(false);
-        sim.getHost("c1").clearFirewall();
+        sim.getHost("c2").stallsBeforeJoin = false;
         const renewed = lease(CONTROL_PLANE)?.spec?.["renewTime"];
         await sim.waitUntil("the holder renews again", () => lease(CONTROL_PLANE)?.spec?.["renewTime"] !== renewed);
         assert.equal(holderOf(CONTROL_PLANE), holder, "no other process may take the lock during the outage");

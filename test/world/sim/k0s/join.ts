@@ -13,6 +13,7 @@ const JOIN_FAILED = "Error: failed to join controller";
 /** Fetches the cluster's CA, then requests to be added as an etcd learner. */
 export function joinCluster(joiner: ControllerDaemon, token: JoinToken | undefined): void {
     if (token === undefined) return joiner.crashSoon("Error: failed to decode the join token");
+    if (joiner.host.stallsBeforeJoin) return joiner.schedule(1, () => joinCluster(joiner, token));
     joiner.unit.log(`Joining existing cluster via ${httpsUrl(token)}`);
     joiner.schedule(TIMING.fetchCa, () => fetchCa(joiner, token, 1));
 }

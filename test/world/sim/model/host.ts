@@ -79,6 +79,8 @@ export class SimHost {
      * requests). The restarted k0s clears that request, so the member stays (k0s issue 8141).
      */
     crashesDuringNextLeave = false;
+    /** A controller that joins neither contacts the cluster nor exits while this is true, as on a disk that stalls. */
+    stallsBeforeJoin = false;
     /**
      * If true, k0s creates its EtcdMember, but the second API call, which writes the status, fails. k0s before 1.34.4
      * only logs that failure, so the status stays empty (see docs/development/observed.md 3).
