@@ -47,15 +47,22 @@ export const WITHOUT_PODS = {
     installFlags: DEFAULT_FLAGS.filter((flag) => !flag.startsWith("--profile")),
 } as const;
 
+function coreDnsPatch(container: object) {
+    const spec = { template: { spec: { containers: [{ name: "coredns", ...container }] } } };
+    return {
+        target: { kind: "Deployment", name: "coredns" },
+        patch: { type: "StrategicMergePatch", content: JSON.stringify({ spec }) },
+    };
+}
+
 /** The patch in docs/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
-const GRACEFUL_COREDNS = {
-    target: { kind: "Deployment", name: "coredns" },
-    patch: {
-        type: "StrategicMergePatch",
-        content:
-            "spec: { template: { spec: { containers: [{ name: coredns, lifecycle: { preStop: { sleep: { seconds: 8 } } } }] } } }",
-    },
-};
+const GRACEFUL_COREDNS = coreDnsPatch({ lifecycle: { preStop: { sleep: { seconds: 8 } } } });
+
+/**
+ * k0s gives these probes 1 s. All machines share the same cores, so while new controllers join, both replicas miss
+ * that limit together, and their kubelets restart them.
+ */
+const PATIENT_PROBES = coreDnsPatch({ livenessProbe: { timeoutSeconds: 10 }, readinessProbe: { timeoutSeconds: 10 } });
 
 /** A k0s binary, and the `files` input that uploads the container images of its components. */
 export interface Release {
@@ -145,7 +152,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 
 /**
  * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy unless ENVOY_BINARY is set,
- * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully.
+ * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully and has longer probe timeouts.
  */
 export async function offlineConfig(
     { nodeLocal }: { readonly nodeLocal: boolean },
@@ -156,7 +163,7 @@ export async function offlineConfig(
     config.deleteIn(["spec", "storage"]);
     config.setIn(["spec", "images"], { default_pull_policy: "Never" });
     config.setIn(["spec", "network"], {
-        coreDNS: { patches: [GRACEFUL_COREDNS] },
+        coreDNS: { patches: [GRACEFUL_COREDNS, PATIENT_PROBES] },
         kubeProxy: { conntrack: { maxPerCore: 0 } },
         nodeLocalLoadBalancing: { enabled: nodeLocal, ...NODE_BALANCER.settings },
     });
