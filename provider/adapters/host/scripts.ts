@@ -7,7 +7,8 @@ const COPY_LIBRARIES = ["lib-lock", "lib-volume", "lib-blocks", "lib-archive"];
 
 /** The extra files of shell functions that a script needs, by script name. */
 const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
-    probe: ["lib-next-start"],
+    probe: ["lib-next-start", "lib-status"],
+    "service-state": ["lib-status"],
     "check-reset": RESET_LIBRARIES,
     "stop-pods": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,

@@ -250,13 +250,7 @@ init_script() {
     for link in /etc/runlevels/*/"k0s$1" /etc/rc[2345].d/S??"k0s$1"; do
         [ ! -e "$link" ] || enabled=yes
     done
-    code=0
-    limited 20 "$file" status >/dev/null 2>&1 || code=$?
-    case $code in
-    0) states='active running' ;;
-    32) states='failed crashed' ;;
-    *) states='inactive dead' ;;
-    esac
+    states=$(init_state "$file")
     emit_unit "$1" "$enabled $states 0" "$file"
 }
 
@@ -344,7 +338,10 @@ find_program() {
 read_version() {
     [ "$1" != "$versioned_binary" ] || return 0
     versioned_binary=$1
-    version=$(limited 20 "$1" version 2>/dev/null </dev/null) || version=''
+    version=$(limited 20 "$1" version 2>/dev/null </dev/null) || {
+        require_answer $? "$1 version"
+        version=''
+    }
     version=${version%%[[:space:]]*}
 }
 

@@ -21,13 +21,8 @@ END
         printf '%s %s %s' "${active:-unknown}" "${sub:-unknown}" "${restarts:-0}"
     fi
 elif [ -e "/etc/init.d/$SERVICE" ]; then
-    code=0
-    limited 20 "/etc/init.d/$SERVICE" status >/dev/null 2>&1 || code=$?
-    case $code in
-    0) printf 'active running 0' ;;
-    32) printf 'failed crashed 0' ;;
-    *) printf 'inactive dead 0' ;;
-    esac
+    states=$(init_state "/etc/init.d/$SERVICE")
+    printf '%s 0' "$states"
 else
     printf 'absent'
 fi
