@@ -51,7 +51,14 @@ describeExample({ name: "ec2-nodes", systemPods: false }, (lab) => {
         const { account, stack } = lab();
         await stack.engine.configure({ ami: (await account.images()).next });
         const run = assert.rejects(stack.pulumi("up"));
-        await eventually(600, async () => {
+        // Polling etcd from the start would take CPU time from the controller that the new hosts copy k0s from.
+        await eventually(1500, async () => {
+            const joining = (await stack.events()).flatMap(({ diagnosticEvent: event }) =>
+                event?.message.includes("joining etcd") === true ? [event.urn] : [],
+            );
+            assert.equal(new Set(joining).size, 3);
+        });
+        await eventually(200, async () => {
             const members = await listEtcdMembers(nodes.controllers[0]);
             assert.equal(members.filter(({ learner }) => !learner).length, 6);
         });

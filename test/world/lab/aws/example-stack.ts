@@ -50,12 +50,17 @@ export class ExampleStack {
         const { status } = await this.engine.shell(
             `: >${EVENT_LOG}; PATH="${AWS_TOOLS}/bin:$PATH" pulumi ${command} --suppress-progress --event-log ${EVENT_LOG} >&2`,
         );
-        const lines = (await readFile(join(this.folder, EVENT_LOG), "utf8")).split("\n").filter((line) => line !== "");
-        const events = lines.map((line) => JSON.parse(line) as EngineEvent);
+        const events = await this.events();
         const errors = events.flatMap(({ diagnosticEvent: event }) =>
             event?.severity === "error" ? [event.message] : [],
         );
         assert.equal(status, 0, `pulumi ${command} failed: ${errors.join("")}`);
         return events;
+    }
+
+    /** Returns the engine's events of the running command, or else of the last one. */
+    async events(): Promise<EngineEvent[]> {
+        const lines = (await readFile(join(this.folder, EVENT_LOG), "utf8")).split("\n").filter((line) => line !== "");
+        return lines.map((line) => JSON.parse(line) as EngineEvent);
     }
 }
